@@ -6,45 +6,50 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// dialect is all that differs between the two versions of the log's format, and between the logs
-// that are kept in them. No other code asks which version it works on.
+// dialect collects every difference between the two versions of the log format, and between the stores that use them.
+// No other code checks the format version.
 type dialect struct {
-	// What is stored, see docs/internals/FORMAT.md.
+	// The first group of fields describes the stored format; see docs/internals/FORMAT.md.
 
-	version  uint32 // in the head of each segment
-	lastKind byte   // of records; those above it belong to a later release
+	version uint32
+	// lastKind is the highest known record kind. Higher kinds come from a later release.
+	lastKind byte
 
-	// cutsByIndex: a truncation is recorded as an index. Otherwise the record names the entry that
-	// remains, and so it can be replayed without the entries before it. See barrier.
+	// cutsByIndex is true if a truncation record contains only an index. Otherwise it contains the term and index of
+	// the last remaining entry, and can be replayed without the earlier entries. See barrier.
 	cutsByIndex bool
-	// compactsAtOpening: replay compacts a log up to the base that a segment's opening records.
-	// Otherwise a restart brings back all compacted entries whose segments still exist.
+	// compactsAtOpening is true if replay compacts each log up to the base recorded in a segment's opening batch.
+	// Otherwise a restart restores all compacted entries whose segments still exist.
 	compactsAtOpening bool
-	// groupsInOrder: groups are numbered 1, 2, 3, and an opening lists them in that order.
+	// groupsInOrder is true if groups are numbered 1, 2, 3, and a segment's opening batch lists them in that order.
 	groupsInOrder bool
 
 	// Earlier releases can't read a log beyond these limits.
 	maxSegmentBytes int64
-	maxEntries      raft.Index // of one group, without a compaction
+	maxEntries      raft.Index // per group, between compactions
 
-	// What suits one group, or thousands.
+	// The remaining fields tune the store for one group or for thousands.
+	//
+	// spanBytes, if not 0, makes the index sparse: one extent covers all of a group's batches that begin within this
+	// many bytes. It requires cutsByIndex, under which a truncation record never follows entries in the same batch.
 
 	// spanBytes, unless it is 0, makes the index sparse: an extent takes all of a group's batches that
 	// begin within so many bytes. It needs cutsByIndex, which keeps cuts ahead of a batch's entries.
 	spanBytes int64
-	// openSegments is how many complete segments stay open. An older one is open while it is read.
+	// openSegments is how many complete segments stay open. Older segments are open only while they are being read.
 	openSegments int
-	// openings is how many times its opening fits into a new segment. With many groups, one could
-	// otherwise be all opening.
+	// openings is the minimum size of a new segment, as a multiple of its opening batch. With many groups, that batch
+	// could otherwise fill the whole segment.
 	openings int64
-	// isolatesDamage: a damaged batch costs one group its log. Otherwise the log is refused, unless
-	// snapshots cover the damaged segment.
+	// isolatesDamage is true if a corrupt batch loses only the log of its own group. Otherwise the store fails to
+	// open, unless snapshots cover the corrupt segment.
 	isolatesDamage bool
-	// assertsWrites: a write that does not fit its log is a broken invariant, and not an error.
+	// assertsWrites is true if a write that is inconsistent with the log fails an invariant check instead of
+	// returning an error.
 	assertsWrites bool
 }
 
-// memberDialect is that of [Segments].
+// memberDialect is the dialect of [Segments].
 var memberDialect = dialect{
 	version: segmentVersion, lastKind: recordReset,
 	cutsByIndex: true, groupsInOrder: true,
@@ -53,7 +58,7 @@ var memberDialect = dialect{
 	assertsWrites: true,
 }
 
-// hostDialect is that of [Shared].
+// hostDialect is the dialect of [Shared].
 var hostDialect = dialect{
 	version: sharedVersion, lastKind: recordLost,
 	compactsAtOpening: true,
@@ -78,8 +83,8 @@ func (d *dialect) appendCut(b []byte, last raft.LogID) []byte {
 	return appendID(b, recordCut, last)
 }
 
-// decodeCut returns the entry with which a record makes l end. It returns false if the record is
-// not a cut, or does not fit l.
+// decodeCut decodes a truncation record, and returns the last entry of l that remains. It returns false if the record
+// is of another kind or is inconsistent with l.
 func (d *dialect) decodeCut(kind byte, body []byte, l *groupLog) (last raft.LogID, ok bool) {
 	if d.cutsByIndex {
 		from, ok := decodeTruncate(body)

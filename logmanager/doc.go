@@ -1,14 +1,14 @@
-// Package logmanager stores the Raft log. Most programs need nothing of it, because a member opens
-// the default store, [Segments], in its directory. To keep the log elsewhere, pass a [Store] as
-// node.Options.Store: one from [OpenDir] or [OpenMemory], that of logmanager/boltlog, or your own.
-// The rest is the machinery of this module.
+// Package logmanager stores the Raft log. Most programs don't need to import it, because a member opens the default
+// store, [Segments], in its data directory. To keep the log elsewhere, pass a [Store] as node.Options.Store: the
+// result of [OpenDir] or [OpenMemory], a store from logmanager/boltlog, or your own. The rest of the package serves
+// other packages of this module.
 //
-// [Tail] is the log of one group in memory, as the protocol sees it. It collects changes into a
-// [Write], which a store carries out, and knows which of them are durable.
+// [Tail] is the in-memory view of one group's log that the protocol uses. It collects changes into a [Write] for a
+// store to execute, and tracks which changes are durable.
 //
-// [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in
-// files of fixed size. Space is allocated beforehand, and filled with zeros or taken from an old
-// segment. So a write is an overwrite, which changes nothing in the structures of the file system.
-// [Shared] is the same log for the thousands of groups of a Host, in another dialect of the format.
-// All that differs is in dialect.go. docs/internals/FORMAT.md describes the files.
+// [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in files of fixed size.
+// Each file is preallocated, and is either filled with zeros or recycled from an old segment. An append therefore
+// overwrites existing blocks, and changes no file system metadata. [Shared] is the same log for the thousands of
+// groups of a Host, in another version of the format. All differences are in dialect.go. docs/internals/FORMAT.md
+// describes the files.
 package logmanager

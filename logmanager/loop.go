@@ -18,8 +18,8 @@ func OpenDir(dir string, o SegmentOptions) (*Segments, error) {
 	return StartSegments(vfs.OS(), dir, o)
 }
 
-// StartSegments is [OpenSegments] with a goroutine that calls [Segments.Prepare] when a new segment
-// was begun, so that Write finds the next one ready, and when segments can be removed.
+// StartSegments is like [OpenSegments], but also starts a goroutine that calls [Segments.Prepare] whenever a new
+// segment has been started or old segments can be removed. Write then finds the next segment ready.
 func StartSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	s, err := OpenSegments(files, dir, o)
 	if err != nil {
@@ -29,8 +29,8 @@ func StartSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	return s, nil
 }
 
-// StartShared is [OpenShared] with a goroutine that calls [Shared.Prepare]; Close ends it. It draws
-// o.Salt if that is 0.
+// StartShared is like [OpenShared], but also starts a goroutine that calls [Shared.Prepare] until Close. If o.Salt is
+// 0, it generates a random salt.
 func StartShared(files FS, dir string, o SegmentOptions) (*Shared, error) {
 	o.drawSalt()
 	s, err := OpenShared(files, dir, o)
@@ -59,26 +59,31 @@ func (s *stream) startPreparer() {
 	p.running.Go(p.freeLoop)
 }
 
-// preparer has the goroutines that prepare segments and free their space. The zero value has none.
+// preparer controls the background goroutines that prepare new segments and free the space of removed ones. The zero
+// value runs no goroutines.
 type preparer struct {
-	wake    chan struct{} // capacity 1
-	stop    chan struct{} // closed to end them
-	freeing chan vfs.File // removed files that wait for freeLoop
+	wake    chan struct{}
+	stop    chan struct{}
+	freeing chan vfs.File // removed files that freeLoop has yet to shrink and close
 	running sync.WaitGroup
-	failing bool   // the last attempt has failed, and that was logged
-	seen    uint64 // stream.durable at the last probe
-	marked  uint64 // likewise, at the last attempt to raise the watermark
+	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
+	// failures is logged.
+	failing bool
+	// seen is the value of stream.durable at the last call of followWithMark.
+	seen uint64
+	// marked is the value of stream.durable at the last attempt to raise the watermark.
+	marked uint64
 }
 
-// notify wakes the goroutine, if there is one: a segment was begun, or segments can be removed.
+// notify wakes prepareLoop, if it runs, after a new segment has been started or old segments have become removable.
 func (p *preparer) notify() {
 	select {
 	case p.wake <- struct{}{}:
-	default: // it will wake up anyway
+	default: // a wake-up is already pending
 	}
 }
 
-// stopPreparer ends the goroutines. No file may be removed from now on.
+// stopPreparer stops the background goroutines. No file may be removed afterwards.
 func (s *stream) stopPreparer() {
 	if p := &s.preparer; p.stop != nil {
 		close(p.stop)
@@ -87,13 +92,13 @@ func (s *stream) stopPreparer() {
 	}
 }
 
-// The next segment is filled in the background, one part every fillPause: 1 MiB a second. A log
-// that writes less than that finds it full. One in a hurry uses it as it is: its writes are large,
-// gain little from a filled segment, and should not all be written twice.
+// fillPause is the pause between two steps of filling the next segment with zeros, which gives 1 MiB a second. If the
+// log grows faster, it uses the segment partly filled: its writes are then large and gain little from the zeros,
+// which would double the amount written.
 const fillPause = 500 * time.Millisecond
 
-// probePause is how often the free space is measured, which other programs use too, and how often
-// the watermark may follow a slow log.
+// probePause is how often the free disk space is measured, since other programs use the disk too. It is also how
+// often the watermark of a slowly growing log is raised.
 const probePause = time.Second
 
 func (s *stream) prepareLoop() {
@@ -117,7 +122,7 @@ func (s *stream) prepareLoop() {
 	}
 }
 
-// prepareSome does a part of what [Segments.Prepare] does, and reports whether more is left.
+// prepareSome does one step of [Segments.Prepare], and reports whether more work is left.
 func (s *stream) prepareSome() (more bool) {
 	removal := s.retired.remove(s.files, s.dir, s.names, &s.spares)
 	more, err := s.spares.prepare()
@@ -139,7 +144,7 @@ func (s *stream) prepareSome() (more bool) {
 	return true
 }
 
-// Removed files are shortened by one step every freePause. At most maxFreeing wait for that.
+// Removed files are truncated in steps, one every freePause. At most maxFreeing files are queued for truncation.
 const (
 	freePause  = 25 * time.Millisecond
 	maxFreeing = 4
@@ -154,7 +159,7 @@ func (p *preparer) freeLater(file vfs.File) bool {
 	}
 }
 
-// freeLoop shortens and closes removed files. Once the store is closed it only closes them.
+// freeLoop gradually truncates removed files, and closes them. Once the store is closed, it skips the truncation.
 func (p *preparer) freeLoop() {
 	pause := func() bool {
 		select {
@@ -168,6 +173,6 @@ func (p *preparer) freeLoop() {
 		if pause() {
 			vfs.Shorten(file, freeBytes, freeBytes, pause)
 		}
-		_ = file.Close() // frees the rest
+		_ = file.Close() // frees the remaining space
 	}
 }

@@ -7,9 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// runs are the terms of a log, oldest first: one run for each leader that has written to it. A log
-// of millions of entries has a handful of them, so that every term is known without reading the
-// disk.
+// runs is the run-length encoding of a log's terms, oldest first. Even a log of millions of entries has only a
+// handful of runs, so the term of any entry is known without reading the disk.
 type runs []Run
 
 func (r runs) termAt(i raft.Index) raft.Term {
@@ -24,7 +23,7 @@ func (r runs) extend(i raft.Index, term raft.Term) runs {
 	return append(r, Run{First: i, Term: term})
 }
 
-// truncate returns the runs of the log without i and all entries after it.
+// truncate returns the runs that remain after entry i and all later entries are removed.
 func (r runs) truncate(i raft.Index) runs {
 	for n := len(r); n > 0 && r[n-1].First >= i; n-- {
 		r = r[:n-1]
@@ -32,7 +31,8 @@ func (r runs) truncate(i raft.Index) runs {
 	return r
 }
 
-// compact returns the runs of the log, which ends at last, without i and all entries before it.
+// compact returns the runs that remain after the entries up to and including i are removed. The log ends at index
+// last.
 func (r runs) compact(i, last raft.Index) runs {
 	if i >= last {
 		return nil

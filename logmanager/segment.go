@@ -8,28 +8,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SegmentOptions say whose log it is and how large its files are.
+// SegmentOptions identify the owner of a log, and set the size of its files.
 type SegmentOptions struct {
 	Cluster string      // the cluster id; may be empty
-	Peer    raft.PeerID // the member; files of another peer or cluster are refused
+	Peer    raft.PeerID // the member; files of another peer or cluster are rejected
 
-	FirstSegmentBytes int64 // size of the first file, default 1 MiB; each file doubles it ...
-	MaxSegmentBytes   int64 // ... up to this, default 64 MiB; a larger entry gets a larger file
+	// FirstSegmentBytes is the size of the first file. Each later file is twice as large as the previous one, up to
+	// MaxSegmentBytes. The default is 1 MiB.
+	FirstSegmentBytes int64
+	// MaxSegmentBytes limits the size of a file, unless a single entry needs more. The default is 64 MiB.
+	MaxSegmentBytes int64
 
-	// Salt is a random number, a new one each time the store is opened; 0: none. The salts of the
-	// segments are derived from it. They keep a command that looks like a part of the log from being
-	// mistaken for one. [OpenDir] draws it if it is 0.
+	// Salt is a random number that should be new each time the store is opened. The salts of the segments are derived
+	// from it. They prevent recovery from mistaking a command for a batch header. If Salt is 0, [OpenDir] generates
+	// one, and [OpenSegments] uses no salt.
 	Salt uint64
 
-	// Covered returns the index up to which a sound snapshot covers a group's log. Damage to segments
-	// with nothing but covered entries does not keep the log from being opened. It is called only when
-	// there is damage, and may take long. Default: nothing is covered.
+	// Covered returns the index up to which an intact snapshot covers a group's log. The log opens despite corrupt
+	// segments if they contain only covered entries. Covered is called only after corruption is found, and may be
+	// slow. By default, nothing is covered.
 	Covered func(raft.GroupID) raft.Index
 
-	Holder string       // who holds the store's lock, for the error that another process gets
-	Logger *slog.Logger // default: none
+	// Holder describes this process in the error that another process gets when it finds the store locked.
+	Holder string
+	Logger *slog.Logger // by default, nothing is logged
 
-	visit func(*Record) error // see Scan; nil: nobody wants to know
+	// visit, if not nil, is called for each replayed record. See Scan.
+	visit func(*Record) error
 }
 
 func (o *SegmentOptions) complete() error {
@@ -61,7 +66,7 @@ func (o *SegmentOptions) complete() error {
 // Load and Read see the effect of Write.Compact at once. Its space is freed by [Segments.Prepare],
 // in whole segments, when no group needs a segment or any older one.
 type Segments struct {
-	// all has the dialect of version 1, which has no records for its Remove and Reclaim.
+	// all uses version 1 of the format, which does not support Shared.Remove and Shared.Reclaim.
 	all Shared
 }
 
@@ -70,17 +75,17 @@ var (
 	_ CheckedStore = (*Segments)(nil)
 )
 
-// FS is the file system that a store works on. [OpenDir] uses the operating system's; tests of this
-// module pass one in memory, which loses power and fails on demand.
+// FS is the file system that a store uses. [OpenDir] uses the operating system's. Tests of this module pass an
+// in-memory file system that simulates power loss and I/O errors.
 type FS = vfs.FS
 
 // OpenSegments opens the store in dir, which it creates if necessary, locks it for this process,
 // and recovers what is durable. It starts no goroutine: the caller may call [Segments.Prepare] to
 // have the next segment ready and old ones removed.
 //
-// An append that a crash has interrupted is removed if it is incomplete. A log that has lost more
-// of its end is an error, [raft.ErrCorrupt], and so is any other damage; the text names file and
-// offset. Other errors wrap [raft.ErrWrongCluster], [raft.ErrFormat] or [raft.ErrDiskFull].
+// An append that a crash left incomplete is removed. Any further loss at the end of the log, and any other
+// corruption, is a [raft.ErrCorrupt] that names the file and the offset. Other errors wrap [raft.ErrWrongCluster],
+// [raft.ErrFormat] or [raft.ErrDiskFull].
 func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	s := &Segments{}
 	if err := s.all.load(files, dir, o, &memberDialect); err != nil {
@@ -89,13 +94,12 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	return s, nil
 }
 
-// Prepare does what a Write need not wait for: it removes the files of segments that are no longer
-// needed, and prepares the next segment. It may be called concurrently with all other methods. An
-// error is harmless: Write creates the segment when it needs it, and files that could not be
-// removed are tried again by the next call.
+// Prepare does the store's background work: it removes the files of segments that are no longer needed, and prepares
+// the next segment. It may be called concurrently with all other methods. An error is harmless: Write creates the
+// segment when it needs it, and the next call retries failed removals.
 func (s *Segments) Prepare() error { return s.all.Prepare() }
 
-// Load returns what is durable of a group.
+// Load returns the durable state of a group.
 func (s *Segments) Load(id raft.GroupID) (Stored, error) { return s.all.Load(id) }
 
 // Groups returns the groups in the store, sorted.
@@ -112,8 +116,8 @@ func (s *Segments) Read(
 	return s.all.Read(id, lo, hi, maxBytes, dst)
 }
 
-// Compact implements [BoundedStore]. It does nothing while the buffer could not be written: what
-// makes a segment superfluous may be in there.
+// Compact implements [BoundedStore]. It does nothing while a failed Write has left data in the buffer, because the
+// records that make a segment obsolete may not be durable yet.
 func (s *Segments) Compact(id raft.GroupID, to raft.Index) { s.all.Compact(id, to) }
 
 // Room implements [BoundedStore]. A record is never split, so it returns the larger one of the

@@ -6,20 +6,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each segment begins with the state of every group, so the log can begin with any segment before
-// which no group has live entries. Replay then takes each group's last entry at that point for its
-// base. In a dialect that cuts by index, no later record may go back beyond that entry: its term,
-// and the terms before it, would be unknown.
+// Each segment begins with the state of every group, so the log can begin with any segment before which no group has
+// live entries. Replay then uses each group's last entry at that point as its base. If dialect.cutsByIndex is set, no
+// later record may truncate that entry, because the terms of the entries before it would be unknown.
 
-// barrier says that the log can't begin with a segment above after and up to upTo: at the beginning
-// of those, a group's log ended in entries that were removed later, in segment upTo.
+// barrier forbids the log to begin with a segment whose number is in (after, upTo]. At the start of each such
+// segment, a group's log ended with entries that a record in segment upTo later removed.
 type barrier struct{ after, upTo uint64 }
 
 // barriers are ordered by upTo.
 type barriers []barrier
 
-// addBarrier is called before a record in the last segment removes a group's entries after index
-// last, which is not below the base.
+// addBarrier adds the barrier, if any, that is needed to remove g's entries after index last. It is called before the
+// record is written to the last segment. The index must not be below g's base.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return
@@ -29,8 +28,8 @@ func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	}
 }
 
-// before returns the newest segment, at most number n, that no barrier excludes. As n only falls,
-// one pass from the last barrier is enough.
+// before returns the highest segment number, at most n, that no barrier excludes. One backward pass is enough,
+// because n only decreases.
 func (all barriers) before(n uint64) uint64 {
 	for _, b := range slices.Backward(all) {
 		if b.after < n && n <= b.upTo {

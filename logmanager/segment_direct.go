@@ -6,29 +6,32 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// direct appends to the last segment past the page cache, with one system call; see decision 22.
+// direct appends to the last segment with direct I/O, which bypasses the page cache and needs only one system call.
+// See decision 22 in docs/internals/decisions.
 //
-// It writes whole blocks, so it writes acknowledged bytes again, unchanged. Whichever sectors of an
-// interrupted write reach the disk, those bytes stay what they were.
+// It writes whole blocks, so it rewrites acknowledged bytes with the same values. Those bytes survive an interrupted
+// write, whichever of its sectors reach the disk.
 type direct struct {
 	segment *segment
-	file    vfs.DirectFile // of the segment; nil: that is written through the page cache
-	tail    []byte         // the bytes of the last block, up to end
+	file    vfs.DirectFile // nil if the segment is written through the page cache
+	tail    []byte         // the bytes of the last block, up to offset end
 	end     int64
 }
 
 const (
-	// maxDirectBytes bounds the aligned copy of an append. A larger one goes through the page cache.
+	// maxDirectBytes is the largest append that is copied to an aligned buffer for direct I/O. Larger appends use the
+	// page cache.
 	maxDirectBytes = 1 << 20
 
-	// The first write to a block costs a write of the file system's metadata, too. So an append of up
-	// to smallBlocks that reaches such a block takes aheadBlocks of zeros along, and pays for those
-	// that follow. For larger appends, the zeros would cost more than they save.
+	// The first write to a block also costs a write of file system metadata. When an append of at most smallBlocks
+	// reaches an unwritten block, it also writes aheadBlocks of zeros, which spares the next appends that cost. For
+	// larger appends, the zeros would cost more than they save.
 	smallBlocks = 4
 	aheadBlocks = 48
 )
 
-// writeDirect makes the buffer durable. If it returns false, the caller has to.
+// writeDirect makes the buffer durable with direct I/O. If it returns false and no error, the caller must write
+// through the page cache instead.
 func (s *stream) writeDirect(seg *segment) (done bool, err error) {
 	d := &s.direct
 	if d.segment != seg {
@@ -65,8 +68,8 @@ func (s *stream) writeDirect(seg *segment) (done bool, err error) {
 	return true, nil
 }
 
-// open turns to another segment. If that fails, for instance for lack of a file descriptor, the
-// segment is written the ordinary way.
+// open switches to seg. If seg can't be opened for direct I/O, for instance for lack of a file descriptor, it is
+// written through the page cache.
 func (d *direct) open(files vfs.FS, seg *segment) {
 	d.close()
 	*d = direct{segment: seg}
@@ -90,7 +93,7 @@ func (d *direct) loadTail(from, end int64) bool {
 
 func (d *direct) close() {
 	if d.file != nil {
-		_ = d.file.Close() // all that it has written is durable
+		_ = d.file.Close() // all direct writes are already durable
 		d.file = nil
 	}
 }

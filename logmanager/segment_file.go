@@ -16,21 +16,21 @@ import (
 // segment is one file of the log.
 type segment struct {
 	number uint64
-	salt   uint32 // of its batches' heads, see batch
+	salt   uint32 // mixed into the checksums of batch headers; see batch
 	name   string // the path
 	size   int64
-	start  uint64 // the sizes of all segments before it, since the log was opened
-	filled int64  // blocks were written up to here; beyond, space is only allocated
+	start  uint64 // the offset in the stream: the total size of earlier segments since the log was opened
+	filled int64  // the end of the blocks that have been written; later space is only allocated
 	file   vfs.File
-	opened bool // it has an opening batch
+	opened bool // the segment's opening batch has been added
 	stale  bool // the file is reused: old bytes may follow the last batch
 
-	uncached atomic.Bool // it was written past the page cache
+	uncached atomic.Bool // the segment was opened for direct I/O
 
-	// Guarded by stream.retired.
+	// stream.retired.mu guards the following fields.
 	readers int
 	closed  bool
-	parked  bool // file is nil while there are no readers
+	parked  bool // the file is open only while it has readers, and nil otherwise
 }
 
 var errUnreadable = errors.New("unreadable")
@@ -39,7 +39,7 @@ var errUnreadable = errors.New("unreadable")
 func (s *segment) readAt(p []byte, at int64) error {
 	n, err := s.file.ReadAt(p, at)
 	if n == len(p) {
-		return nil // maybe with io.EOF
+		return nil // ReadAt may return io.EOF with a full read
 	}
 	if errors.Is(err, io.EOF) {
 		return corrupt(s.name, at+int64(n), "the file ends here")
@@ -57,7 +57,8 @@ const (
 
 func segmentName(number uint64) string { return fmt.Sprintf("%s%08d", segmentPrefix, number) }
 
-// parseSegmentName returns the number in the name of a segment; false: it is another file.
+// parseSegmentName returns the segment number in a file name. It returns false if the name is not that of a segment
+// with this suffix.
 func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 	digits, found := strings.CutSuffix(name, suffix)
 	if !found {
@@ -71,22 +72,22 @@ func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 
 // segmentMaker creates segments under a temporary name, and publishes them when they are ready.
 //
-// Invariant: a file named log-N.seg has a durable head. Wherever no batch was written it has zeros,
-// for which space is allocated, or old bytes if the file is reused.
+// Invariant: a file named log-N.seg has a durable header. Its space without batches is allocated, and contains zeros
+// or, in a reused file, old bytes.
 type segmentMaker struct {
 	files       vfs.FS
 	dir         string
-	names       vfs.Dir // of dir
+	names       vfs.Dir // the open handle of dir
 	who         identity
 	salt        uint64 // see SegmentOptions
-	first, most int64  // sizes
+	first, most int64  // FirstSegmentBytes and MaxSegmentBytes
 	next        uint64 // number of the next segment
-	size        int64  // its size, if the disk has the space
+	size        int64  // planned size of the next segment
 	version     uint32
 }
 
-// fillBytes is how much of a spare is filled and synced at once: a concurrent write never waits for
-// more.
+// fillBytes is how much of a spare segment is zeroed and synced at once. It bounds how long a concurrent write must
+// wait.
 const fillBytes = 512 << 10
 
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
@@ -100,14 +101,14 @@ func (m *segmentMaker) create(atLeast int64) (*segment, error) {
 	}
 }
 
-// fits returns the size for the next segment. It leaves three quarters of the free space for the
-// snapshots that make older segments superfluous, unless the segment would be very small.
+// fits returns the size for the next segment. Unless the segment would be very small, it leaves three quarters of the
+// free space for snapshots, which are needed to remove older segments.
 func (m *segmentMaker) fits(atLeast int64) int64 {
 	size, free := m.size, m.free()
 	return max(min(size, max(free/4, m.first), max(free, atLeast)), atLeast)
 }
 
-// free returns how much space is left; a large number if that is unknown.
+// free returns the free disk space, or math.MaxInt64 if it is unknown.
 func (m *segmentMaker) free() int64 {
 	free, err := m.files.Free(m.dir)
 	if err != nil {
@@ -142,11 +143,12 @@ func (m *segmentMaker) writeHead(s *segment) error {
 	return s.file.Sync()
 }
 
-// fill writes zeros to the next part of a spare. It returns false if all of it was filled before.
+// fill writes zeros to the next part of a spare segment. It returns false if the segment is already completely
+// filled.
 //
-// The first write to allocated space changes the file system's own structures, which makes the next
-// sync slower. This saves the log's writes from that. The zeros go past the page cache if they can:
-// nobody reads them, and the cache would need a segment's worth of fresh memory.
+// The first write to allocated space changes file system metadata, which slows the next sync. Filling moves that cost
+// out of the log's appends. The zeros bypass the page cache if possible: they are never read, and would occupy a
+// segment's worth of memory.
 func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	n := min(s.size-s.filled, fillBytes-s.filled%fillBytes)
 	if n == 0 {
@@ -170,8 +172,8 @@ func (m *segmentMaker) discard(s *segment) error {
 	return errors.Join(s.file.Close(), m.files.Remove(s.name))
 }
 
-// publish gives a segment its final name, which the caller syncs. After an error that wraps
-// [ErrAgain] it has the old one.
+// publish renames a segment to its final name. The caller syncs the directory. After an error that wraps [ErrAgain],
+// the segment still has its temporary name.
 //
 // The file stays open where the system allows that, because there may be no descriptor to open it
 // again. Windows does not allow it.
@@ -212,8 +214,8 @@ func (m *segmentMaker) setNext(s *segment) {
 	m.size = min(max(2*s.size, m.first), m.most)
 }
 
-// retryable wraps [ErrAgain] around the error of an operation that can be repeated, if it is a
-// shortage that may end.
+// retryable wraps err in [ErrAgain] if it reports a temporary lack of resources. Use it only for operations that are
+// safe to repeat.
 func retryable(err error) error {
 	if vfs.IsTransient(err) {
 		return fmt.Errorf("%w: %w", ErrAgain, err)
@@ -221,8 +223,8 @@ func retryable(err error) error {
 	return err
 }
 
-// storageError wraps an error of the file system, if there is one, with what failed. A full disk
-// also wraps [raft.ErrDiskFull].
+// storageError adds the failed operation to a file system error, and returns nil if err is nil. If the disk is full,
+// the result also wraps [raft.ErrDiskFull].
 func storageError(what string, err error) error {
 	if err == nil {
 		return nil

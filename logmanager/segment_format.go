@@ -14,12 +14,12 @@ const (
 	segmentMagic   = "JRAFTLOG"
 	segmentVersion = 1
 	segmentHead    = 512 // bytes before the first batch
-	reusedAt       = 507 // in the head
-	saltAt         = 508 // in the head; zeros here are no salt
+	reusedAt       = 507 // offset of the reused flag in the segment header
+	saltAt         = 508 // offset of the salt in the segment header; zero means no salt
 
 	batchMagic = 0x3142464a // "JFB1"
 	batchHead  = 48
-	alignment  = 8 // of batches
+	alignment  = 8 // batches begin at multiples of this
 
 	recordHead = 9 // size, crc, kind
 
@@ -28,7 +28,8 @@ const (
 	closeBytes = batchHead + 16
 )
 
-// Records. The others are entries' frames; all share the head size, crc, kind.
+// These are the kinds of record other than entries. Every record, including an entry's frame, begins with size, crc
+// and kind.
 const (
 	recordTruncate  = 16
 	recordHardState = 17
@@ -38,18 +39,17 @@ const (
 	recordReset     = 21
 )
 
-// isEntry reports whether a record of that kind is an entry's frame: with a time from 128 on.
+// isEntry reports whether a record of that kind is an entry. Kinds from 128 on are entries that carry a timestamp.
 func isEntry(kind byte) bool { return kind < recordTruncate || kind >= 128 }
 
-// identity says whose log it is. Every segment's head contains it.
+// identity is the owner of a log. Every segment header contains it.
 type identity struct {
 	cluster string
 	peer    raft.PeerID
 }
 
-// segmentSalt derives the salt of a segment from [SegmentOptions].Salt, with the finalizer of
-// SplitMix64, so that one segment's salt does not reveal the next one's. It is 0 only if the option
-// is.
+// segmentSalt derives the salt of a segment from [SegmentOptions].Salt, with the finalizer of SplitMix64, so that one
+// segment's salt does not reveal the next one's. It returns 0 only if salt is 0.
 func segmentSalt(salt, number uint64) uint32 {
 	if salt == 0 {
 		return 0
@@ -90,7 +90,7 @@ func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	return b
 }
 
-// readHead verifies b, the segment's head, and sets the salt. The owner must be who.
+// readHead verifies the segment header b, including that who owns the log, and sets s.salt and s.stale from it.
 func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	name := s.name
 	if err := checkHead(name, b); err != nil {
@@ -116,7 +116,7 @@ func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	return nil
 }
 
-// checkHead verifies what all segment heads have in common.
+// checkHead verifies the length, magic, version and checksums of a segment header.
 func checkHead(name string, b []byte) error {
 	if len(b) < segmentHead {
 		return corrupt(name, int64(len(b)), "the segment's head is truncated")
@@ -151,7 +151,7 @@ func otherVersion(name string, found, known uint32) error {
 	return fmt.Errorf("log store: %w", format.Version(name, found, known))
 }
 
-// identityIn returns the owner of the log from a segment's head.
+// identityIn returns the owner recorded in the segment header b.
 func identityIn(name string, b []byte) (identity, error) {
 	c, p := int(b[36]), int(b[37])
 	if c > raft.MaxIDBytes || p > raft.MaxIDBytes {
@@ -166,7 +166,7 @@ func wrongOwner(name string, found, wanted identity) error {
 		raft.ErrWrongCluster, name, found.peer, found.cluster, wanted.peer, wanted.cluster)
 }
 
-// batch is the head of a batch:
+// batch is the header of a batch of records:
 //
 //	0   magic     uint32
 //	4   crc       uint32  of bytes 8..47, XOR the segment's salt
@@ -179,9 +179,8 @@ func wrongOwner(name string, found, wanted identity) error {
 //	40  crc       uint32  of payload and padding
 //	44  zero      uint32
 //
-// The salt distinguishes a head from a command that looks like one, because a client does not know
-// it. Without a salt, an interrupted append with such a command would look like damage; see
-// stream.checkEnd.
+// Clients don't know the salt, so they can't craft a command that passes for a header. Without a salt, an interrupted
+// append of such a command would look like corruption; see stream.checkEnd.
 type batch struct {
 	segment, sequence     uint64
 	back, group           uint32
@@ -213,8 +212,8 @@ func (h *batch) appendTo(b []byte, salt uint32) []byte {
 	return b
 }
 
-// decode decodes the head at the beginning of b. It returns false if there is no valid one that
-// belongs to the segment.
+// decode decodes the batch header at the start of b. It returns false if the header is invalid or does not belong to
+// seg.
 func (h *batch) decode(b []byte, seg *segment) bool {
 	if len(b) < batchHead || binary.LittleEndian.Uint32(b) != batchMagic ||
 		binary.LittleEndian.Uint32(b[4:]) != raft.Checksum(b[8:batchHead])^seg.salt {
@@ -232,7 +231,7 @@ func (h *batch) decode(b []byte, seg *segment) bool {
 	return h.segment == seg.number && uint64(h.back) < h.sequence
 }
 
-// beginRecord appends the head of a record. After the body was appended, endRecord completes it.
+// beginRecord appends a record header. The caller then appends the body, and calls endRecord.
 func beginRecord(b []byte, kind byte) []byte { return append(b, 0, 0, 0, 0, 0, 0, 0, 0, kind) }
 
 func endRecord(b []byte, at int) []byte {
@@ -299,9 +298,9 @@ func appendGroup(b []byte, number uint32, id raft.GroupID) []byte {
 	return endRecord(append(b, id...), at)
 }
 
-// state is what a state record says of a group.
+// state is the content of a group's state record.
 type state struct {
-	number     uint32 // of the group
+	number     uint32 // the group's number
 	hard       raft.HardState
 	base, last raft.LogID
 }

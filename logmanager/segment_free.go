@@ -2,11 +2,11 @@ package logmanager
 
 import "github.com/jraft-go/jraft/internal/vfs"
 
-// A file system that discards freed blocks holds up all writes meanwhile: some 80 ms for a segment.
-// So the space of a removed segment is freed in steps, where the system allows it.
+// A file system that discards (trims) freed blocks stalls all writes while it does so, for about 80 ms per segment.
+// So the space of a removed segment is freed in steps of freeBytes, where the system allows it.
 const (
 	freeBytes = 4 << 20
-	// While the log has less room than this, files are freed at once.
+	// ampleRoom is the free space below which removed files are freed at once instead of in steps.
 	ampleRoom = 1 << 30
 )
 
@@ -18,7 +18,7 @@ func (p *spares) removeFile(name string) error {
 	}
 	if file, err := files.Open(name); err == nil {
 		if _, ok := file.(vfs.Orphanable); ok {
-			defer p.free(file) // while it is open, removing it frees nothing
+			defer p.free(file) // the open handle keeps Remove from freeing the space all at once
 		} else {
 			_ = file.Close() // nothing was written
 		}
@@ -28,11 +28,11 @@ func (p *spares) removeFile(name string) error {
 
 func (p *spares) freesInSteps() bool { return p.freeLater != nil && p.room.Load() >= ampleRoom }
 
-// free closes a removed file, now or after it was shortened. A file that somebody else can still
-// read keeps its bytes.
+// free closes a removed file, either now or after freeLoop has truncated it in steps. A file that is still reachable
+// elsewhere, such as through a hard link, is not truncated.
 func (p *spares) free(file vfs.File) {
 	o, ok := file.(vfs.Orphanable)
 	if !ok || !p.freesInSteps() || !o.Orphaned() || !p.freeLater(file) {
-		_ = file.Close() // nobody needs the content
+		_ = file.Close() // the content is no longer needed
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// list returns the numbers of the segments, which must have no gap, and removes spares. It can't
-// know whether older segments are missing; the member compares the log's beginning with the
+// list returns the sorted numbers of the segments, checks that they have no gap, and removes leftover spare files. It
+// can't detect missing segments at the front; the member does so by comparing the log's first entry with its
 // snapshots.
 func (s *stream) list() (numbers []uint64, err error) {
 	names, err := s.files.List(s.dir)
 	if err != nil {
 		return nil, storageError("list "+s.dir, err)
 	}
-	var first uint64 // the number of the first segment; 0: unknown
+	var first uint64 // the number of the first segment, or 0 while it is unknown
 	var others []string
 	for _, name := range names {
 		if number, ok := parseSegmentName(name, segmentSuffix); ok {
@@ -56,8 +56,8 @@ func (s *stream) missing(number uint64) error {
 	return corrupt(name, 0, "the file is missing, but others of the log exist")
 }
 
-// retireAgain continues an interrupted removal of the segments before the first one. The files are
-// removed later, when the rest was verified.
+// retireAgain resumes an interrupted removal of the segments numbered below first. It only queues the files, which
+// are removed after the rest of the log has been verified.
 func (s *stream) retireAgain(names []string, first uint64) {
 	var list []*segment
 	for _, name := range names {

@@ -11,9 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// OwnerOf returns the cluster and the peer whose log is in dir. It takes no lock and changes
-// nothing. The error wraps [fs.ErrNotExist] if there is no log, and [raft.ErrCorrupt] if it is so
-// damaged that no segment says whose it is.
+// OwnerOf returns the cluster and the peer whose log is in dir. It takes no lock and changes nothing. The error wraps
+// [fs.ErrNotExist] if there is no log, and [raft.ErrCorrupt] if no segment has an intact header.
 func OwnerOf(dir string) (cluster string, peer raft.PeerID, err error) {
 	who, _, err := identify(dir)
 	return who.cluster, who.peer, err
@@ -31,7 +30,7 @@ func identify(dir string) (who identity, version uint32, err error) {
 	if err != nil {
 		return who, 0, storageError("list "+dir, err)
 	}
-	var damage error // the first
+	var damage error // the first corruption found
 	for _, name := range names {
 		number, ok := parseSegmentName(name, segmentSuffix)
 		if !ok {

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// windowBytes is the least that a reader reads from disk at once.
+	// windowBytes is the minimum that a reader reads from disk at once.
 	windowBytes = 64 << 10
-	// chunkBytes is the most that a reader allocates at once for several entries. What holds on to one
-	// of them holds on to the others.
+	// chunkBytes limits the size of an allocation that several entries share, because a reference to one of them
+	// keeps the whole allocation alive.
 	chunkBytes = 64 << 10
 )
 
@@ -21,8 +21,8 @@ type reader struct {
 	maxBytes int
 	next, hi raft.Index // the next entry to collect, and the last one
 	entries  []raft.Entry
-	bytes    int    // of their frames
-	chunk    []byte // has the newest of them, and room for more
+	bytes    int    // the encoded size of the collected entries
+	chunk    []byte // the allocation into which frames are currently copied
 	full     bool
 	window
 }
@@ -91,7 +91,7 @@ func (r *reader) entry(at int64, n int, index raft.Index) error {
 	if e.Index != r.next {
 		return corrupt(r.segment.name, at, fmt.Sprintf("found entry %d, want %d", e.Index, r.next))
 	}
-	if r.bytes == 0 { // the first one: the others are probably as large
+	if r.bytes == 0 { // assume that the other entries are as large as the first
 		r.entries = slices.Grow(r.entries, min(int(r.hi-r.next)+1, r.maxBytes/n+1, chunkBytes/32))
 	}
 	r.entries = append(r.entries, e)

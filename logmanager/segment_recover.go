@@ -11,8 +11,8 @@ import (
 // scanBytes is how much of a segment is read at once when the log is opened.
 const scanBytes = 1 << 20
 
-// recover reads the stream, and sets up the store to continue at its end. It changes nothing on
-// disk before it has verified everything.
+// recover replays the stream, and prepares the store to append at its end. It modifies no segment until it has
+// verified them all.
 func (s *stream) recover() error {
 	numbers, err := s.list()
 	if err != nil {
@@ -52,14 +52,16 @@ func (s *stream) recover() error {
 
 // ending is the end of the stream as found on disk, in the last segment.
 type ending struct {
-	tail int64 // where the last append begins
-	// data is the last append as it was verified. To read it again is no substitute: after a failed
-	// sync, the kernel may drop it from the page cache at any moment.
+	tail int64 // the offset at which the last complete append begins
+	// data is the last append, as it was verified. Reading it again would be unsafe: after a failed sync, the kernel
+	// may drop it from the page cache at any moment.
 	data []byte
-	torn int64 // an incomplete append follows up to here; stream.end: none
+	// torn is where a trailing incomplete append ends. It equals stream.end if there is no such append.
+	torn int64
 }
 
-// replayFrom replays the segments. With an error it returns the index of the segment that failed.
+// replayFrom replays the segments with these numbers. On error, at is the position in numbers of the segment that
+// failed.
 func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
 	w := window{least: scanBytes}
 	for i, number := range numbers {
@@ -142,14 +144,13 @@ func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	for at, next := s.end, *h; next.first() <= h.sequence; {
 		at += batchHead + next.padded()
 		if valid, _ := w.head(&next, at); !valid {
-			return false // checkEnd looks further, and reports an error of the disk
+			return false // checkEnd searches further, and reports any read error
 		}
 	}
 	return true
 }
 
-// frontRemoved reports whether older segments were removed, so that the stream begins with the
-// first one left.
+// frontRemoved reports whether the stream's oldest segments have been removed.
 func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 
 // checkEnd decides what the bytes after the last valid batch of a segment mean:
@@ -161,8 +162,8 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 //   - In the last segment it is an append that a crash has interrupted, unless a batch of a later
 //     append follows. An append begins only when the one before is durable, so this is damage too.
 //
-// It returns where such an append ends. Among the old bytes of a reused file, only its sound heads
-// show that.
+// checkEnd returns the offset at which the interrupted append ends. In a reused file, only valid batch headers
+// distinguish that append from old bytes.
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
@@ -216,14 +217,13 @@ func withoutZeros(b []byte) int {
 	return len(b)
 }
 
-// rewriteEnd makes the end of the stream durable, before anybody relies on it.
+// rewriteEnd makes the end of the recovered stream durable before the member relies on it.
 //
-// Unless the watermark covers the last append, it writes that again, because it may be in the page
-// cache only: after a kill, or after a failed sync, which some kernels report only once. It
-// overwrites an incomplete append with zeros, because a part of it could later look like the
-// continuation of the next append.
+// It rewrites the last append unless the watermark covers it. That append may exist only in the page cache, after a
+// kill or after a failed sync, which some kernels report only once. It also overwrites an incomplete append with
+// zeros, because a remnant could later look like the continuation of the next append.
 //
-// A crash in between does no harm: it can only change bytes of the incomplete append.
+// A crash during rewriteEnd is harmless, because only the bytes of the incomplete append change.
 func (s *stream) rewriteEnd(last ending) error {
 	seg := s.last()
 	if last.torn > s.end {

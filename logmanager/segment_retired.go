@@ -11,12 +11,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// retired are the segments that the log no longer needs. Their files are removed when nobody reads
-// them, and closed before, so that their space can be freed at once on every system.
+// retired tracks the segments that the log no longer needs. Once they have no readers, their files are closed and
+// then removed, in that order, so that every system can free their space at once.
 type retired struct {
 	removing sync.Mutex // held while files are removed
 
-	mu     sync.Mutex // guards what follows, and each segment's readers and closed
+	mu     sync.Mutex // guards list, closed, and the readers and closed fields of every segment
 	list   []*segment // oldest first
 	closed bool
 }
@@ -27,8 +27,8 @@ func (r *retired) add(list []*segment) {
 	r.list = append(r.list, list...)
 }
 
-// acquire keeps the segment's file open for a reader until release. raft.ErrCompacted: the segment
-// is gone.
+// acquire keeps the segment's file open for a reader until release is called. It returns raft.ErrCompacted if the
+// segment has been closed for removal.
 func (r *retired) acquire(files vfs.FS, s *segment) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *retired) acquire(files vfs.FS, s *segment) error {
 	return nil
 }
 
-// park has the file of a complete segment closed whenever nobody reads it.
+// park marks a complete segment, so that its file is closed whenever it has no readers.
 func (r *retired) park(s *segment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -59,7 +59,7 @@ func (r *retired) park(s *segment) {
 
 func (s *segment) closeIfUnused() {
 	if s.parked && s.readers == 0 {
-		_ = s.file.Close() // all of it is durable
+		_ = s.file.Close() // a complete segment is already durable
 		s.file = nil
 	}
 }
@@ -78,7 +78,7 @@ func (s *segment) closeFile() error {
 	return s.file.Close()
 }
 
-// release ends an acquire. It reports whether files may have been waiting for that to be removed.
+// release undoes acquire. It reports whether this reader may have been blocking the removal of retired segments.
 func (r *retired) release(s *segment) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,8 +87,8 @@ func (r *retired) release(s *segment) bool {
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
-// remove removes the files of the retired segments. If one of them is being read it removes none,
-// because only all of them can go at once.
+// remove removes the files of the retired segments. They can only be removed together, so it does nothing while any
+// of them is being read.
 func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()
@@ -105,7 +105,7 @@ func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares
 	return nil
 }
 
-// closeUnread closes the segments and returns them. It returns none while one is being read.
+// closeUnread closes the retired segments and returns them. It returns nil while any of them is being read.
 func (r *retired) closeUnread() (list []*segment, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,7 +115,7 @@ func (r *retired) closeUnread() (list []*segment, err error) {
 	return slices.Clone(r.list), r.closeFiles()
 }
 
-// closeFiles closes the files of all segments. The caller holds mu.
+// closeFiles closes the files of all retired segments. The caller holds r.mu.
 func (r *retired) closeFiles() (err error) {
 	for _, s := range r.list {
 		if !s.closed {
@@ -138,11 +138,11 @@ func (r *retired) close() error {
 	return err
 }
 
-// removeSegments removes the files of closed segments: all that come before the one with which the
-// log is to begin. It may be called again after an error.
+// removeSegments removes the files of the closed segments in list, which are all segments before the log's new first
+// segment. It may be retried after an error.
 //
-// The log must not begin with one of those in between. Therefore the last one is first renamed,
-// durably, to a name that says that the log begins after it, and removed last.
+// After a crash, the log must not begin in the middle of list. So the last segment in list is first durably renamed
+// with retiredSuffix, which records that the log begins after it, and is removed last.
 func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {

@@ -6,16 +6,15 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// Where writes are direct, the file of a retired segment becomes a new segment, because all its
-// blocks were written before. Its old batches can't pass for new ones: their heads have another
-// segment's number and salt.
+// With direct I/O, the file of a retired segment is reused for a new segment, because all its blocks have already
+// been written once. Its old batches can't be mistaken for new ones: their headers have another segment's number and
+// salt.
 //
-// Only the last segment ever has old bytes after its batches. Releases that know nothing of reuse
-// take them for an interrupted append, and remove them. Anywhere else they would be damage.
+// Only the last segment ever has old bytes after its batches. Releases that predate reuse treat those bytes as an
+// interrupted append, and remove them. In any other segment they would count as corruption.
 
-// reuse makes the closed file of a retired segment the spare, in place of one that is not filled
-// yet. So the log takes no more space than without reuse. If it returns false, the caller removes
-// the file.
+// reuse turns the closed file of a retired segment into the spare, replacing a spare that is not completely filled.
+// The log therefore takes no more space than without reuse. If reuse returns false, the caller removes the file.
 func (p *spares) reuse(old *segment) bool {
 	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false
@@ -25,7 +24,7 @@ func (p *spares) reuse(old *segment) bool {
 	defer func() {
 		p.mu.Unlock()
 		if replaced != nil {
-			p.free(replaced.file) // no Write should wait for that
+			p.free(replaced.file) // outside the lock, so that no Write waits for it
 		}
 	}()
 	m := &p.maker
@@ -42,11 +41,11 @@ func (p *spares) reuse(old *segment) bool {
 	return p.ready != nil
 }
 
-// convert turns a retired segment into the next one. It returns nil if that fails.
+// convert turns a retired segment's file into the next segment. It returns nil if that fails.
 func (m *segmentMaker) convert(old *segment) *segment {
 	s := &segment{
 		number: m.next, salt: segmentSalt(m.salt, m.next), size: old.size, filled: old.size, stale: true,
-		// With its old number, a file that is left behind is in no later spare's way.
+		// Keep the old segment number, so that a leftover file can't collide with a later spare.
 		name: path.Join(m.dir, segmentName(old.number)+spareSuffix),
 	}
 	err := m.files.Rename(old.name, s.name)
@@ -54,17 +53,17 @@ func (m *segmentMaker) convert(old *segment) *segment {
 		s.file, err = m.files.Open(s.name)
 	}
 	if err != nil {
-		_ = m.files.Remove(s.name) // or at the next opening
+		_ = m.files.Remove(s.name) // a leftover is removed when the store is next opened
 		return nil
 	}
 	if m.writeHead(s) != nil {
-		_ = m.discard(s) // likewise
+		_ = m.discard(s) // a leftover is removed when the store is next opened
 		return nil
 	}
 	return s
 }
 
-// clearStale replaces the old bytes after the last batch with zeros, durably.
+// clearStale durably zeroes the old bytes after the last batch, if the last segment is a reused file.
 func (s *stream) clearStale() error {
 	seg := s.last()
 	if !seg.stale {

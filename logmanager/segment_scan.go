@@ -10,28 +10,28 @@ type RecordKind string
 
 // The kinds of record.
 const (
-	RecordEntry     RecordKind = "entry"      // appends Entry
-	RecordHardState RecordKind = "hard state" // sets HardState
-	RecordTruncate  RecordKind = "truncate"   // removes the entry At and all after it; At has no term
-	RecordReset     RecordKind = "reset"      // removes all entries: the next one follows At
+	RecordEntry     RecordKind = "entry"      // appends Entry to the log
+	RecordHardState RecordKind = "hard state" // stores HardState
+	RecordTruncate  RecordKind = "truncate"   // removes the entries from At.Index on; At.Term is not set
+	RecordReset     RecordKind = "reset"      // removes all entries; the log continues after At
 	RecordGroup     RecordKind = "group"      // begins the log of Group
-	RecordState     RecordKind = "state"      // begins a file: HardState, and At, the last entry
-	RecordClose     RecordKind = "close"      // the store was closed in order
+	RecordState     RecordKind = "state"      // repeats HardState and the last entry, At, at the start of a file
+	RecordClose     RecordKind = "close"      // marks a clean shutdown of the store
 
-	// Only in the log of a Host:
+	// The remaining kinds occur only in the log of a Host.
 
 	RecordRemove RecordKind = "remove" // removes Group, or repeats its tombstone
 	RecordMove   RecordKind = "move"   // completes a copy of the log of Group, which ends with At
 	RecordLost   RecordKind = "lost"   // the log of Group is damaged
 )
 
-// Record is one record in the files of a log. Its kind says which of the last three fields it has.
+// Record is one record in the files of a log. Kind determines which of Entry, HardState and At are set.
 type Record struct {
 	Kind      RecordKind
-	File      string       // the segment
-	Offset    int64        // of the batch that the record is in
+	File      string       // the path of the segment
+	Offset    int64        // the offset in File of the batch that contains the record
 	Group     raft.GroupID // empty for RecordClose
-	Entry     raft.Entry   // its data is valid until visit returns
+	Entry     raft.Entry   // Entry.Data is valid only until Scan's visit function returns
 	HardState raft.HardState
 	At        raft.LogID
 }

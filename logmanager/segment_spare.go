@@ -11,21 +11,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// spares prepares the next segment ahead of time. The mutex is held while a segment is created, and
-// while a part of it is filled: a Write that needs the segment at that moment waits for so long.
+// spares prepares the next segment, called the spare, ahead of time. The mutex is held while the spare is created or
+// a part of it is filled, so a Write that needs the spare waits for at most one such step.
 type spares struct {
 	mu     sync.Mutex
 	maker  segmentMaker
-	ready  *segment // the spare, under its temporary name; nil: none
-	purged uint64   // the files of the segments up to this one are not reused
+	ready  *segment // the spare, under its temporary name, or nil
+	purged uint64   // segments up to this number may contain purged data, and are not reused
 	closed bool
 
-	room     atomic.Int64 // bytes that can follow the current segment, see Segments.Room
-	copyRoom atomic.Int64 // bytes that can be written at all, if each write needs new space
-	reusing  atomic.Bool  // see reuse
+	// room is how many bytes can be written after the current segment; see Segments.Room.
+	room atomic.Int64
+	// copyRoom is how many bytes can be written in total on a nearly full copy-on-write file system, where even
+	// overwrites need new space. Otherwise it is math.MaxInt64.
+	copyRoom atomic.Int64
+	reusing  atomic.Bool // direct I/O is in use, so retired files are reused
 
-	// freeLater takes a removed file to shorten and close, or returns false. It is nil in a store
-	// without goroutines.
+	// freeLater queues a removed file to be truncated and closed, or returns false if the queue is full. It is nil in
+	// a store without background goroutines.
 	freeLater func(vfs.File) bool
 }
 
@@ -34,12 +37,12 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure finds out how much can be written after the current segment: the size of the spare, or
-// half of the free space, because others write to the disk too. If a quota is used up, only a
-// failed write tells: cause is its error.
+// measure updates the estimate of how much can be written after the current segment: the size of the spare, or half
+// of the free space, since other programs use the disk too. An exhausted quota shows only in a failed write, whose
+// error the caller passes as cause.
 func (p *spares) measure(cause error) {
 	room := p.maker.free()
-	if room != math.MaxInt64 { // which stands for unknown
+	if room != math.MaxInt64 { // math.MaxInt64 means unknown
 		room /= 2
 	}
 	if errors.Is(cause, vfs.ErrNoSpace) {
@@ -56,8 +59,8 @@ func (p *spares) measure(cause error) {
 	p.room.Store(room)
 }
 
-// prepare creates a spare if there is none. Otherwise it fills the next part of it. It returns
-// false if nothing is left to do.
+// prepare creates the spare if there is none, and otherwise fills the next part of the spare. It returns false if
+// nothing is left to do.
 func (p *spares) prepare() (more bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,7 +69,7 @@ func (p *spares) prepare() (more bool, err error) {
 	}
 	defer func() { p.measure(err) }()
 	if p.ready != nil && p.ready.size < p.maker.size && p.maker.fits(0) >= 2*p.ready.size {
-		if err := p.maker.discard(p.ready); err != nil { // there is space for a larger one now
+		if err := p.maker.discard(p.ready); err != nil { // there is now space for a larger spare
 			return false, err
 		}
 		p.ready = nil
@@ -83,7 +86,7 @@ func (p *spares) prepare() (more bool, err error) {
 	return more, err
 }
 
-// take returns the next segment, published. It has at least atLeast bytes.
+// take returns the next segment under its final name, with a size of at least atLeast bytes.
 func (p *spares) take(atLeast int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// batchBytes is how much payload a batch gets, unless a single record is larger. It bounds how
-	// much a reader must scan to find an entry.
+	// batchBytes limits the payload of a batch, unless a single record is larger. It bounds how much a reader must
+	// scan to find an entry.
 	batchBytes = 64 << 10
 
 	// keepBytes bounds the buffer that is kept between writes.
@@ -22,7 +22,7 @@ func (s *stream) write(batch []Write) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = errUnfinished // stays if an invariant check panics
+	s.failed = errUnfinished // remains set if an invariant check panics
 	for s.done.writes < len(batch) {
 		err := s.content.add(&batch[s.done.writes])
 		if err != nil {
@@ -40,8 +40,8 @@ func (s *stream) write(batch []Write) error {
 	return nil
 }
 
-// interrupt ends a Write with an error. After [ErrAgain] everything up to s.done is durable or in
-// the buffer, and the rest was not begun.
+// interrupt records err as the result of a Write. Any error but [ErrAgain] fails the store permanently. After
+// ErrAgain, everything up to s.done is durable or buffered, and the rest has not been started.
 func (s *stream) interrupt(err error) error {
 	s.failed = err
 	if errors.Is(err, ErrAgain) {
@@ -50,8 +50,8 @@ func (s *stream) interrupt(err error) error {
 	return err
 }
 
-// step says how far a call of Write has come: it has added this number of writes, and of the next
-// one the parts up to part and this number of entries.
+// step is the progress of a call of Write: the number of writes added completely and, for the next write, the last
+// part and the number of entries added.
 type step struct {
 	writes  int
 	part    part
@@ -81,8 +81,8 @@ func (s *stream) last() *segment { return s.segments[len(s.segments)-1] }
 // fresh reports whether the last segment has no batch yet.
 func (s *stream) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
 
-// reserve makes sure that the open batch belongs to the group, and that a record of n bytes fits
-// into it and into the last segment.
+// reserve ensures that the open batch belongs to the group with this number, and that a record of n bytes fits into
+// both the batch and the last segment.
 func (s *stream) reserve(number uint32, n int) error {
 	if s.head >= 0 {
 		payload := len(s.buf) - s.head - batchHead
@@ -111,8 +111,8 @@ func (s *stream) reserve(number uint32, n int) error {
 	return nil
 }
 
-// rotate begins the next segment, in which a record of n bytes fits. The buffer is written to the
-// old one, and durable before the new one gets its name.
+// rotate starts a new segment with space for a record of n bytes. The buffer is made durable in the old segment
+// before the new segment gets its final name.
 func (s *stream) rotate(n int64) error {
 	if err := s.flush(); err != nil {
 		return err
@@ -130,7 +130,7 @@ func (s *stream) rotate(n int64) error {
 	s.push(seg)
 	s.end, s.opening = segmentHead, segmentHead+s.content.openingBytes()
 	s.preparer.notify()
-	s.mayRetire = true // a group without entries may have needed only the old one
+	s.mayRetire = true // the old segment may have been needed only for the state of groups without entries
 	return s.raiseMark()
 }
 
@@ -188,9 +188,9 @@ func (s *stream) sync() error {
 	return nil
 }
 
-// writeCached writes and syncs the buffer. A write can lack space although the segment has all of
-// its own: file systems that copy on write, such as btrfs and ZFS, put it elsewhere. It can be
-// repeated, unlike a sync.
+// writeCached writes the buffer through the page cache, and syncs it. The write can run out of space although the
+// segment is preallocated, because copy-on-write file systems such as btrfs and ZFS allocate new blocks. A failed
+// write can be retried, but a failed sync can't.
 func (s *stream) writeCached(seg *segment) error {
 	if _, err := seg.file.WriteAt(s.buf, s.end); err != nil {
 		return retryable(storageError("write "+seg.name, err))
@@ -201,11 +201,11 @@ func (s *stream) writeCached(seg *segment) error {
 	return nil
 }
 
-// writeClose ends the stream with a batch that says that the store was closed. After that, an
-// incomplete batch before it is damage and not an interrupted write. Every segment has room for it.
+// writeClose ends the stream with a batch that records a clean shutdown. Recovery then treats any incomplete earlier
+// batch as corruption, and not as an interrupted write. Every segment reserves space for this batch.
 func (s *stream) writeClose() error {
 	if s.fresh() {
-		return nil // the older segment is complete, which proves the same
+		return nil // the existence of this segment already proves that all earlier batches are complete
 	}
 	s.beginBatch(0)
 	at := len(s.buf)

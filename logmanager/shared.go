@@ -10,37 +10,37 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Shared is the log of a Host: a [Store] for thousands of groups, in version 2 of the format.
-// Unlike [Segments] it can remove a group, a quiet group does not keep old segments from being
-// removed (see [Shared.Reclaim]), and damage to a group's batch costs that group only. Its index
-// takes 16 bytes for each write of entries, until they are compacted or moved.
+// Shared is the log of a Host: a [Store] for thousands of groups, in version 2 of the format. Unlike in [Segments], a
+// group can be removed, an idle group does not prevent the removal of old segments (see [Shared.Reclaim]), and a
+// corrupt batch affects only its own group. The in-memory index takes 16 bytes for each write of entries, until they
+// are compacted or moved.
 //
 // Only the goroutine that calls Write calls Admit, Remove, Reclaim, Purge, Compact, Room and Check.
 type Shared struct {
 	stream
 
-	// mu guards what readers see, which is durable. It is never held during I/O.
+	// mu guards the state that readers see, all of which is durable. It is never held during I/O.
 	mu       sync.RWMutex
 	visible  map[raft.GroupID]*sharedGroup // readers look only at sharedGroup.durable
 	readable []*segment                    // oldest first
-	notes    map[raft.GroupID]string
+	notes    map[raft.GroupID]string       // the notes of the durable tombstones
 
 	// The fields below belong to the goroutine that writes.
 
-	groups     []*sharedGroup // in an order that depends only on the calls so far
+	groups     []*sharedGroup // in a deterministic order
 	byID       map[raft.GroupID]*sharedGroup
 	byNumber   map[uint32]*sharedGroup
 	lastNumber uint32
 	tombstones tombstones
-	dirty      []*sharedGroup // to be published
+	dirty      []*sharedGroup // groups with changes that readers don't see yet
 	barriers   barriers
 	move       move
 	plan       plan
 	purge      purge
-	admitted   map[raft.GroupID]outcome // only during Admit
+	admitted   map[raft.GroupID]outcome // scratch space for Admit
 
-	// oldestNeeded is the position of the oldest segment that a group needed when all were last asked.
-	// They need not be asked again until such a group shrinks.
+	// oldestNeeded is the position in segments of the oldest segment that any group needed at the last retireFront.
+	// It need not be recomputed until a group that needs this segment loses entries.
 	oldestNeeded int
 }
 
@@ -49,23 +49,28 @@ var (
 	_ CheckedStore = (*Shared)(nil)
 )
 
-// sharedGroup is a group as the writer knows it: with everything in the stream, durable or not.
+// sharedGroup is the writer's view of a group, including changes that are not durable yet.
 type sharedGroup struct {
 	groupLog
-	durable groupLog // as last published; guarded by Shared.mu
+	durable groupLog // the view for readers, as of the last publish; guarded by Shared.mu
 
 	id      raft.GroupID
-	slot    int  // in Shared.groups
-	dirty   bool // it is in Shared.dirty
+	slot    int  // the group's position in Shared.groups
+	dirty   bool // the group is in Shared.dirty
 	removed bool
 
-	skipping   bool   // replay has missed a batch, and ignores records until one has the whole state
-	damagedIn  uint64 // the segment with damage that no opening has recorded yet; 0: none
-	unreadable bool   // a move has found damage, and no entry was removed since
+	// skipping is true if replay has missed a batch of the group. Replay then ignores the group's records until it
+	// finds one with the complete state.
+	skipping bool
+	// damagedIn is the number of the segment with a corrupt batch of the group. It is 0 if there is no such batch, or
+	// once a segment's opening batch has recorded the loss.
+	damagedIn uint64
+	// unreadable is true if a move failed to read the group's entries, and no entry has been removed since.
+	unreadable bool
 }
 
-// OpenShared is [OpenSegments] for a shared log. Each of the two refuses the other's directory with
-// [raft.ErrFormat].
+// OpenShared is like [OpenSegments], but opens a shared log. Each of the two functions rejects the other's directory
+// with [raft.ErrFormat].
 //
 // Damage that concerns one group is no error here. Load and Read return [raft.ErrCorrupt] for that
 // group, until it is removed.
@@ -79,7 +84,7 @@ func OpenShared(files FS, dir string, o SegmentOptions) (*Shared, error) {
 	return s, nil
 }
 
-// load makes a zero Shared the log in dir.
+// load initializes s from the log in dir.
 func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error {
 	if size := max(o.FirstSegmentBytes, o.MaxSegmentBytes); size > d.maxSegmentBytes {
 		return fmt.Errorf("log store: segments of %d bytes are too large, the limit is %d",
@@ -108,11 +113,12 @@ func (s *Shared) Close() error { return s.close() }
 // Check implements [CheckedStore].
 func (s *Shared) Check() error { return s.check() }
 
-// electionBytes is the room that is kept for each group: enough for three elections.
+// electionBytes is the space reserved for each group. It is enough for three elections.
 const electionBytes = 1 << 10
 
-// Room implements [BoundedStore], for all groups together. It leaves out a reserve with which every
-// group can still elect a leader, and one for moves: an eighth of the log, up to a segment.
+// Room implements [BoundedStore], for all groups together. It excludes two reserves: one that lets every group still
+// elect a leader, and one for the copies that [Shared.Reclaim] makes, which is an eighth of the log but at most one
+// segment.
 func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
@@ -123,7 +129,7 @@ func (s *Shared) Room() int64 {
 
 func (s *Shared) roomForMoves() int64 { return s.room() - electionBytes*int64(len(s.groups)) }
 
-// Load returns what is durable of a group; a zero Stored if it was removed.
+// Load returns the durable state of a group, or a zero Stored if the group was removed.
 func (s *Shared) Load(id raft.GroupID) (Stored, error) {
 	l, _ := s.view(id)
 	return Stored{
@@ -132,7 +138,7 @@ func (s *Shared) Load(id raft.GroupID) (Stored, error) {
 	}, l.damage
 }
 
-// view returns what is durable of a group, and the segments that this refers to.
+// view returns the durable log of a group, and the segments that its extents refer to.
 func (s *Shared) view(id raft.GroupID) (groupLog, []*segment) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -142,15 +148,15 @@ func (s *Shared) view(id raft.GroupID) (groupLog, []*segment) {
 	return groupLog{}, s.readable
 }
 
-// Groups returns the groups in the store, sorted: damaged ones too, but not removed ones.
+// Groups returns the sorted ids of the groups in the store, including damaged groups and excluding removed groups.
 func (s *Shared) Groups() []raft.GroupID {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Sorted(maps.Keys(s.visible))
 }
 
-// GroupBytes returns the size of the frames of a group's entries. It is an estimate for a write of
-// which only a part was compacted or truncated.
+// GroupBytes returns the encoded size of a group's entries. The result is an estimate if a write has been only partly
+// compacted or truncated.
 func (s *Shared) GroupBytes(id raft.GroupID) int64 {
 	l, _ := s.view(id)
 	return l.bytes()
@@ -158,9 +164,9 @@ func (s *Shared) GroupBytes(id raft.GroupID) int64 {
 
 // Usage says how large a [Shared] log is.
 type Usage struct {
-	Groups    int   // without removed ones
-	Segments  int   // without the spare, and those that are about to be removed
-	Bytes     int64 // of these segments
+	Groups    int   // the number of groups, not counting removed groups
+	Segments  int   // the number of files, not counting the preallocated next one or those about to be removed
+	Bytes     int64 // the total size of the counted files
 	LiveBytes int64 // the sum of [Shared.GroupBytes]
 }
 
@@ -182,7 +188,7 @@ func totalSize(segments []*segment) (n int64) {
 	return n
 }
 
-// touch notes that a group has changed.
+// touch queues g for the next publish.
 func (s *Shared) touch(g *sharedGroup) {
 	if !g.dirty {
 		g.dirty = true
@@ -197,7 +203,7 @@ func (s *Shared) publish() {
 	for _, g := range s.dirty {
 		switch {
 		case g.removed:
-			delete(s.visible, g.id) // a successor with the same id comes later in the list
+			delete(s.visible, g.id) // a new group with the same id comes later in s.dirty
 		case g.durable.number == 0:
 			s.visible[g.id] = g
 		}

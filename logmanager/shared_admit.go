@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Admit returns the writes of a batch that fit their groups' logs, in the batch's own memory. First
-// it calls refuse for each of the others, and for all that follow it in the same group. So a defect
-// in one member does not make Write fail for all. A batch is not admitted again after [ErrAgain].
+// Admit filters batch in place, and returns the writes that are consistent with their groups' logs. It first calls
+// refuse for each inconsistent write, and for all later writes of the same group. This keeps a bug in one member from
+// failing Write for all groups. Don't call Admit again for a batch that is retried after [ErrAgain].
 func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write {
 	defer clear(s.admitted)
 	var refused []int
@@ -40,15 +40,16 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 	return batch[:n]
 }
 
-// outcome is a group's log as it would be after some writes, as far as the next one depends on it.
+// outcome is the state that a group's log would have after some writes. It has just enough detail to validate the
+// next write.
 type outcome struct {
 	term       raft.Term
 	base, last raft.LogID
-	runs       runs  // shared with the group, so without spare capacity
-	err        error // why the group takes no more writes
+	runs       runs  // shared with the group, and clipped so that an append copies it
+	err        error // if not nil, all further writes of the group are rejected
 }
 
-// outcomeOf returns the outcome of no writes. A new group is nil.
+// outcomeOf returns the current state of g, which is nil for a new group.
 func outcomeOf(id raft.GroupID, g *sharedGroup) outcome {
 	if g == nil {
 		return outcome{err: id.Validate()}
@@ -68,7 +69,7 @@ func (o *outcome) apply(w *Write, d *dialect) error {
 	return o.err
 }
 
-// advance returns what is wrong with a write, or "".
+// advance applies w to o. It returns a description of what is invalid in w, or "" if w is valid.
 func (o *outcome) advance(w *Write, maxEntries raft.Index) string {
 	if hs := w.HardState; hs != nil {
 		if hs.Term < o.term || len(hs.Vote) > raft.MaxIDBytes {

@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A batch's head names its group, and has a checksum of its own. So in a dialect that isolates
-// damage, a damaged payload costs one group its log up to there. Replay skips that group until an
-// opening or a move has its whole state. If the missing entries turn out to be compacted, moved or
-// covered by a snapshot, nothing is lost.
+// A batch header names its group, and has its own checksum. If dialect.isolatesDamage is set, a corrupt payload
+// therefore loses only that group's log up to that point. Replay skips the group until a segment's opening batch or a
+// completed move supplies its whole state. If the missing entries turn out to be compacted, moved or covered by a
+// snapshot, nothing is lost.
 //
-// In the other dialect, the log can only do without whole segments at its front: see replayCovered.
+// Without isolatesDamage, replay can only skip whole segments at the front of the log; see replayCovered.
 
 func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	if !s.dialect.isolatesDamage {
@@ -34,7 +34,7 @@ func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	return true
 }
 
-// lose notes that the batch being replayed leaves a group without its log.
+// lose marks g's log as lost because of the batch that is being replayed.
 func (s *Shared) lose(g *sharedGroup, why string) {
 	s.noteShrinking(g)
 	g.skipping, g.damagedIn = true, s.last().number
@@ -66,9 +66,8 @@ func (s *Shared) settleDamage() error {
 	return nil
 }
 
-// replayCovered is called after the replay has failed in the segment at a position. If that was
-// damage, it begins with a later segment, provided that snapshots cover everything before that one.
-// Otherwise it returns the failure.
+// replayCovered handles a replay that failed in segment numbers[at]. If the cause is corruption, it replays again
+// from a later segment, provided that snapshots cover everything before that segment. Otherwise it returns failure.
 func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (ending, error) {
 	if s.covered == nil || !errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable) {
 		return ending{}, failure
@@ -97,7 +96,7 @@ func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (ending,
 	return ending{}, failure
 }
 
-// undoReplay goes back to an empty store.
+// undoReplay discards the replayed state, and leaves the store empty.
 func (s *Shared) undoReplay() {
 	for _, seg := range s.segments {
 		_ = s.retired.closeLive(seg) // nothing was written

@@ -5,27 +5,28 @@ import (
 	"sort"
 )
 
-// extent says where to find a group's entries from first up to the next extent. They are in one
-// segment, and truncated ones may follow them.
+// extent locates a group's entries from index first up to the first index of the next extent. These entries are all
+// in one segment, and truncated entries may follow them.
 //
-// In a dense index an extent is a row of frames in one batch, so a reader touches nothing of other
-// groups. In a sparse one it begins at the head of a batch, and the reader goes from head to head.
-// See dialect.spanBytes.
+// In a dense index, an extent is a contiguous sequence of frames in one batch, so a reader skips the data of other
+// groups. In a sparse index, it begins at a batch header, and the reader scans from header to header. See
+// dialect.spanBytes.
 //
-// With many groups there is nearly one for each entry, so it keeps only the low bits of its
-// numbers. They are enough for a log of 256 TiB.
+// With many groups there is nearly one extent per entry, so an extent stores only the low bits of its numbers. They
+// are enough for a log of 256 TiB.
 type extent struct {
-	first  low48  // the index of an entry
+	first  low48  // the index of the extent's first entry
 	at     low48  // a position in the stream, see segment.start
-	before uint32 // groupLog.added, without this extent
+	before uint32 // the value of groupLog.added before this extent was added
 }
 
-// offset returns where the extent begins in seg. That is beyond its size if it is in another one.
+// offset returns where the extent begins in seg. If the extent is in another segment, the result is at least
+// seg.size.
 func (x *extent) offset(seg *segment) int64 { return int64(distance(seg.start, x.at.value())) }
 
 func (x *extent) isIn(seg *segment) bool { return x.offset(seg) < seg.size }
 
-// in returns the position of the extent's segment.
+// in returns the position in segments of the segment that contains the extent.
 func (x *extent) in(segments []*segment) int {
 	at := segments[0].start + uint64(x.offset(segments[0]))
 	return sort.Search(len(segments), func(n int) bool { return segments[n].start > at }) - 1

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sharedVersion is the version of a shared log's segments, see docs/internals/FORMAT.md. Their
-// heads, their batches and most records are those of version 1.
+// sharedVersion is the format version of a shared log's segments; see docs/internals/FORMAT.md. Segment headers,
+// batches and most records are the same as in version 1.
 const sharedVersion = 2
 
 // The records that version 2 adds, and their bodies:

@@ -7,21 +7,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// groupLog is what the log knows of one group. A copy does not change: no element of its slices is
-// written again.
+// groupLog is the in-memory index of one group's log. A shallow copy is an immutable view, because the elements of
+// its slices are never overwritten.
 type groupLog struct {
 	state
 	runs           runs
 	configurations []raft.Entry
-	damage         error // why the log is lost; nil: it is sound
+	damage         error // why the log is lost, or nil if it is intact
 
 	extents     []extent
-	extentBytes int64  // of the frames in them
-	added       uint32 // counts those bytes too, but ignores compactions, and wraps around
-	joins       uint64 // what begins up to this position in the stream joins the last extent
+	extentBytes int64  // the total size of the frames in extents
+	added       uint32 // like extentBytes, but it wraps around, and compactions don't reduce it
+	joins       uint64 // an entry at or before this position in the stream is added to the last extent
 }
 
-// firstOf returns the first entry of extent n; after the last extent, the next entry of the log.
+// firstOf returns the first index of extent n. If n is past the last extent, it returns the log's next index.
 func (l *groupLog) firstOf(n int) raft.Index {
 	if n >= len(l.extents) {
 		return l.last.Index + 1
@@ -38,7 +38,7 @@ func (l *groupLog) bytesOf(n int) int64 {
 	return int64(after - l.extents[n].before)
 }
 
-// extentOf returns the position of the extent that has an existing entry.
+// extentOf returns the position of the extent that contains entry i, which must exist.
 func (l *groupLog) extentOf(i raft.Index) int {
 	return sort.Search(len(l.extents), func(n int) bool { return l.firstOf(n) > i }) - 1
 }
@@ -51,7 +51,8 @@ func (l *groupLog) idAt(i raft.Index) raft.LogID {
 	return raft.LogID{Term: l.runs.termAt(i), Index: i}
 }
 
-// bytes returns the size of the entries. Those of the first extent count as equally large.
+// bytes estimates the size of the live entries. For a partly compacted first extent, it assumes entries of equal
+// size.
 func (l *groupLog) bytes() int64 {
 	if len(l.extents) == 0 {
 		return 0
@@ -78,10 +79,10 @@ func (l *groupLog) sizes() []SizeMark {
 // place is where an entry's frame is stored.
 type place struct {
 	segment      *segment
-	batch, frame int64 // offsets
+	batch, frame int64 // offsets in the segment
 }
 
-// extend adds the entry that follows the last one. See dialect for spanBytes.
+// extend adds e, which is stored at p, to the end of the index. See dialect.spanBytes for spanBytes.
 func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	size, start := e.FrameBytes(), p.segment.start
 	at := start + uint64(p.frame)
@@ -101,21 +102,21 @@ func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	}
 	l.last = e.ID()
 	if e.Kind == raft.EntryConfiguration {
-		if own, _, err := raft.DecodeFrame(e.AppendFrame(nil)); err == nil { // always
+		if own, _, err := raft.DecodeFrame(e.AppendFrame(nil)); err == nil { // decoding a freshly encoded frame can't fail
 			l.configurations = append(l.configurations, own)
 		}
 	}
 }
 
-// reset removes all entries; the next one follows id.
+// reset removes all entries. The log continues after id.
 func (l *groupLog) reset(id raft.LogID) {
 	l.base, l.last = id, id
 	l.runs, l.configurations, l.extents = nil, nil, nil
 	l.extentBytes, l.joins = 0, 0
 }
 
-// cut removes the entries after last. During a replay that may be before the base, if the segments
-// with those entries are gone.
+// cut removes the entries after last. During replay, last may be before the base, if the segments with those entries
+// have been removed.
 func (l *groupLog) cut(last raft.LogID) {
 	if last.Index <= l.base.Index {
 		l.reset(last)
@@ -131,7 +132,7 @@ func (l *groupLog) cut(last raft.LogID) {
 	l.last = last
 }
 
-// compact removes the entries up to an existing one, which becomes the base.
+// compact removes the entries up to index to, which must exist and becomes the new base.
 func (l *groupLog) compact(to raft.Index) {
 	if to == l.last.Index {
 		l.reset(l.last)
@@ -149,7 +150,7 @@ func (l *groupLog) compact(to raft.Index) {
 	})
 }
 
-// sumBytes returns the size of the frames in the extents from one position up to another.
+// sumBytes returns the size of the frames in l.extents[from:to].
 func (l *groupLog) sumBytes(from, to int) (sum int64) {
 	for n := from; n < to; n++ {
 		sum += l.bytesOf(n)

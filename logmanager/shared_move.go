@@ -7,21 +7,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// move is the copy of a group's log that is being written, or replayed. There is one at a time. It
-// may take many steps and span segments, while the group goes on appending. Until the record that
-// closes it, the copy means nothing, so a move can be given up at any point, also by a crash.
+// move is a copy of a group's entries at the end of the stream, which is being written or replayed. Only one move is
+// in progress at a time. It may take many steps and span segments, while the group keeps appending. The copy has no
+// effect until its closing record is written, so a move can be abandoned at any point, even by a crash.
 type move struct {
-	group *sharedGroup // nil: none
+	group *sharedGroup // nil if no move is in progress
 	copy  groupLog
 }
 
-// A step of [Shared.Reclaim] delays the writes of all groups. These bound it.
+// These limits bound one step of [Shared.Reclaim], which delays the writes of all groups.
 const (
 	stepBytes   = 1 << 20
-	stepExtents = 256 // each may be a read from the disk
+	stepExtents = 256 // each extent may need its own disk read
 )
 
-// budget is what is left of a step.
+// budget is how many more bytes and extents a step may read.
 type budget struct{ bytes, extents int }
 
 func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
@@ -58,7 +58,7 @@ func (s *Shared) moveSome() error {
 	return nil
 }
 
-// prefetchMoves starts the reads of a step.
+// prefetchMoves starts to read ahead the entries that the next step will copy.
 func (s *Shared) prefetchMoves(left budget) {
 	for _, g := range s.plan.moves {
 		if left.spent() {
@@ -92,7 +92,8 @@ func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
 	return r.entries, nil
 }
 
-// addCopy adds one batch of the copy. It closes the move if that has caught up with the group.
+// addCopy adds one batch of copied entries to the buffer. It completes the move if the copy has reached the group's
+// last entry.
 func (s *Shared) addCopy(entries []raft.Entry) error {
 	m, g := &s.move, s.move.group
 	size := idRecordBytes + stateBytes(g.id, &g.state)

@@ -2,25 +2,25 @@ package logmanager
 
 import "slices"
 
-// The bytes of a removed group are in the segments up to the one with its tombstone, and in files
-// of retired segments that are used again. A purge begins a new segment in a clean file, and then
-// frees all segments up to that one, as [Shared.Reclaim] frees any other. It stores nothing of its
-// own: the replay finds the removal for as long as its segment exists.
+// A removed group's data remains in the segments up to the one with its tombstone, and in reused files of retired
+// segments. A purge starts a new segment in a clean file, and then frees all segments up to the tombstone's, in the
+// same way as [Shared.Reclaim] frees any segment. The purge stores no state of its own, because replay finds the
+// removal record for as long as its segment exists.
 
-// purge is what is left to do about removed groups. The numbers are those of segments; 0: none.
+// purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
-	removedIn uint64 // has the latest removal that no call of Purge has covered
-	asked     uint64 // is to be freed, once a new segment was begun
-	upTo      uint64 // is being freed, with all before it
+	removedIn uint64 // the segment with the latest removal since the last call of Purge
+	asked     uint64 // the segment to free once a new segment has been started
+	upTo      uint64 // the segments up to this one are being freed
 }
 
-// Purge has the following calls of [Shared.Reclaim] and [Shared.Prepare] delete every file that may
-// hold entries of a group that was removed. That copies the live entries of all other groups in
-// those files, so it waits while the disk is nearly full. It reports whether a group was removed
-// since the last call. A purge that a restart has interrupted needs another call.
+// Purge makes later calls of [Shared.Reclaim] and [Shared.Prepare] delete every file that may contain entries of a
+// removed group. The live entries of other groups in those files must be copied first, so the purge is postponed
+// while the disk is nearly full. Purge reports whether a group was removed since the last call. If a restart
+// interrupts the purge, call Purge again.
 //
-// It does nothing, and returns false, while the files have the damaged log of a group. The new
-// segment would make that loss final, although the next start may read them well.
+// Purge does nothing, and returns false, while the files contain a group's corrupt log. Starting a new segment would
+// make that loss permanent, although the files may be readable again after a restart.
 func (s *Shared) Purge() bool {
 	p := &s.purge
 	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }
@@ -31,7 +31,8 @@ func (s *Shared) Purge() bool {
 	return true
 }
 
-// beginPurge leaves no old bytes in the spare and in the segment that is written to.
+// beginPurge ensures that neither the spare nor the current segment contains old data, and schedules the older
+// segments to be freed.
 func (s *Shared) beginPurge() error {
 	if err := s.spares.stopReusing(s.purge.asked); err != nil {
 		return err
@@ -48,11 +49,11 @@ func (s *Shared) beginPurge() error {
 	return nil
 }
 
-// purging reports whether the oldest segment has to go, however little that frees.
+// purging reports whether a purge requires the oldest segment to be freed, however little space that gains.
 func (s *Shared) purging() bool { return s.segments[0].number <= s.purge.upTo }
 
-// stopReusing keeps the files of the segments up to a number from being used again, and removes a
-// spare that is made of a retired one.
+// stopReusing prevents the reuse of the files of segments up to number upTo, and removes the spare if it is a reused
+// file.
 func (p *spares) stopReusing(upTo uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// gapBytes is how much of other groups a reader reads along, to save a system call.
+// gapBytes is the largest gap between two extents that a reader reads across, to save a system call.
 const gapBytes = 2 << 10
 
 // Read is like [Segments.Read]. Its cost does not depend on what other groups have written.
@@ -25,7 +25,7 @@ func (s *Shared) Read(
 				lo, l.base.Index+1, raft.ErrCompacted)
 		}
 		r := reader{maxBytes: maxBytes, next: lo, hi: min(hi, l.last.Index), entries: dst}
-		if lo < r.hi && s.dialect.spanBytes == 0 { // a sparse index has nothing scattered
+		if lo < r.hi && s.dialect.spanBytes == 0 { // a sparse index is read sequentially, and needs no prefetching
 			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
 		}
 		err := s.collect(&r, &l, segments)
@@ -35,17 +35,17 @@ func (s *Shared) Read(
 		if !errors.Is(err, raft.ErrCompacted) {
 			return dst, err
 		}
-		// A segment was retired meanwhile. The next view says whether the entries were moved.
+		// A segment was retired during the read. Retry with a new view, since the entries may have been moved.
 	}
 }
 
 // prefetchExtents bounds the reads that one call of Read starts ahead of time.
 const prefetchExtents = 4096
 
-// prefetch starts to read the entries from lo to hi that were written past the page cache. They may
-// be scattered, and the disk is much faster with all requests at once.
+// prefetch starts to read ahead those entries from lo to hi that were written with direct I/O. They may be scattered,
+// and the disk is much faster if it gets all requests at once.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	var last *segment // the last request ends there
+	var last *segment // the previous request ended in this segment, at offset covered
 	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
 		left.bytes, left.extents = left.bytes-int(l.bytesOf(n)), left.extents-1
@@ -65,7 +65,7 @@ func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, l
 	}
 }
 
-// collect reads what r asks for.
+// collect reads the entries from r.next to r.hi into r, until r is full.
 func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	for r.next <= r.hi && !r.full {
 		n := l.extentOf(r.next)
@@ -96,7 +96,7 @@ func (r *reader) span(l *groupLog, n int) error {
 	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
 }
 
-// extents collects entries from extent n of a dense index on, as long as they are in one segment.
+// extents collects entries from a dense index, starting at extent n and stopping at the end of the segment.
 func (r *reader) extents(l *groupLog, n int) error {
 	var covered int64
 	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {
@@ -115,7 +115,8 @@ func (r *reader) extents(l *groupLog, n int) error {
 	return nil
 }
 
-// reach returns where in seg one read should end that begins with extent n, for entries up to hi.
+// reach returns the offset in seg at which a single read that begins at extent n should end. The read includes nearby
+// later extents, up to entry hi.
 func (l *groupLog) reach(seg *segment, n int, hi raft.Index) int64 {
 	first := l.extents[n].offset(seg)
 	end := first + l.bytesOf(n)

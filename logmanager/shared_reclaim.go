@@ -13,15 +13,15 @@ import (
 // whether their groups run or not. Call it after each Write and Remove, now and then while idle,
 // and again while more is true. It costs next to nothing if there is nothing to do.
 //
-// The groups in snapshot, largest first, should take a snapshot and drop their trailing entries:
-// they hold the oldest segment, and they are too large to be worth moving, or the disk is nearly
-// full, or the live entries fill 64 segments. Those that don't are moved once the log has three
-// times its live entries plus four segments. The caller must not change the slice.
+// The returned groups, largest first, should take a snapshot and drop their trailing entries. They have entries in
+// the oldest segment, and either they are too large to be worth copying, or the disk is nearly full, or the live
+// entries fill 64 segments. If they take no snapshot, their entries are copied once the log exceeds three times its
+// live entries plus four segments. The caller must not change the slice.
 //
-// After an error the store has failed. A lack of space is no error: the step is put off.
+// After an error, the store has failed. A lack of space is not an error: the step is postponed.
 func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	s.updatePlan()
-	if s.done != (step{}) { // a Write waits for space
+	if s.done != (step{}) { // a Write is waiting to be retried after ErrAgain
 		return s.plan.snapshot, false, s.failed
 	}
 	step := s.moveSome
@@ -37,32 +37,32 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	return s.plan.snapshot, len(s.plan.moves) > 0, nil
 }
 
-// plan is what it takes to free the oldest segment. Making it visits all groups, so it is kept
-// until a segment begins or is retired, a group shrinks, or the room changes much.
+// plan lists the moves and snapshots that are needed to free the oldest segment. Computing it visits all groups, so
+// it is cached until a segment is started or retired, a group loses entries, or the free space halves or doubles.
 type plan struct {
 	valid    bool
-	room     int64 // for moves, at that time
+	room     int64 // the space available for moves when the plan was made
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the last segment that the store's user has written to. Only older ones are freed, so
-	// moves never chase their own copies. held: the plan has left out moves for that reason.
+	// horizon is the last segment written for a caller, rather than for a move. Only older segments are freed, so
+	// that moves don't keep copying their own copies. held is true if the plan omits moves for that reason.
 	horizon uint64
 	held    bool
 }
 
 const (
-	// moveOverhead is what a move writes besides the entries, at most.
+	// moveOverhead is the most that a move writes in addition to the entries.
 	moveOverhead = 300
-	// crowdedSegments is how many segments of live entries make groups take snapshots early. Each
-	// group's own threshold, times thousands, would allow a log that takes an hour to open.
+	// crowdedSegments is the amount of live entries, in segments, above which groups are asked to snapshot early.
+	// With thousands of groups, the per-group thresholds alone would allow a log that takes an hour to open.
 	crowdedSegments = 64
 )
 
-// smallBytes is the size up to which a move is taken to be cheaper than a snapshot.
+// smallBytes returns the log size up to which moving a group is assumed to be cheaper than taking a snapshot.
 func (s *Shared) smallBytes() int64 { return s.spares.maker.most / 16 }
 
-// unit is the size of a segment in a log that has grown.
+// unit returns the size of a segment once segments have reached their full size.
 func (s *Shared) unit() int64 { return max(s.spares.maker.most, 2*s.opening) }
 
 func (s *Shared) updatePlan() {
@@ -102,7 +102,7 @@ func (s *Shared) makePlan() {
 			cost += g.bytes() + moveOverhead
 		}
 	}
-	if p.held || cost > p.room { // a part of the moves would free nothing
+	if p.held || cost > p.room { // doing only some of the moves would free nothing
 		p.moves = nil
 	}
 	slices.SortFunc(asked, func(a, b *sharedGroup) int {
@@ -113,7 +113,7 @@ func (s *Shared) makePlan() {
 	}
 }
 
-// survey returns how much moving all groups would write, and those with entries in the oldest
+// survey returns how many bytes it would take to move all groups, and the groups that have entries in the oldest
 // segment.
 func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 	for _, g := range s.groups {
@@ -131,7 +131,7 @@ func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 // needs returns the position of the oldest segment that a group needs.
 func (s *Shared) needs(g *sharedGroup) int {
 	switch {
-	case g.damagedIn > 0: // without it, the group would look sound after a restart
+	case g.damagedIn > 0: // keep the corrupt segment, or the group would look intact after a restart
 		return int(g.damagedIn - s.segments[0].number)
 	case len(g.extents) > 0:
 		return g.extents[0].in(s.segments)
@@ -147,7 +147,7 @@ func (s *Shared) retireFront() {
 	}
 	s.oldestNeeded = n
 	for n > 0 && !s.segments[n].opened {
-		n-- // the log must begin with an opening
+		n-- // the log must begin with an opening batch, which has the state of all groups
 	}
 	front := s.segments[0].number
 	if n = int(s.barriers.before(front+uint64(n)) - front); n == 0 {

@@ -10,16 +10,17 @@ import (
 
 const (
 	maxNoteBytes = 64 << 10
-	// maxTombstoneBytes bounds what every segment repeats of removed groups: some 10,000 of them.
+	// maxTombstoneBytes bounds the tombstones, which are repeated at the start of every segment. It is enough for
+	// about 10,000 removed groups.
 	maxTombstoneBytes = 2 << 20
 )
 
-// Remove removes a group's log and hard state, if there are any, and leaves a tombstone with a note
-// of up to 64 KiB. That is atomic, and durable when it returns. After [ErrAgain] it may still take
-// effect, and can be repeated.
+// Remove removes a group's log and hard state, if there are any, and leaves a tombstone with a note of up to 64 KiB.
+// The removal is atomic, and is durable when Remove returns. After [ErrAgain] it may still take effect, and can be
+// retried.
 //
-// The next write to the group begins a new log, and ends the tombstone. The store keeps the newest
-// 2 MiB of tombstones. The entries stay readable in the files until [Shared.Purge].
+// The next write to the group starts a new log, and drops the tombstone. The store keeps the newest 2 MiB of
+// tombstones. The removed entries remain in the files until [Shared.Purge] erases them.
 func (s *Shared) Remove(id raft.GroupID, note []byte) error {
 	if err := id.Validate(); err != nil {
 		return fmt.Errorf("log store: remove a group: %w", err)
@@ -61,7 +62,7 @@ func (s *Shared) remove(id raft.GroupID, note string) {
 	delete(s.byNumber, g.number)
 }
 
-// Tombstone returns the note with which a group was removed; false: it has no tombstone.
+// Tombstone returns the note that was passed to Remove for a group. It returns false if the group has no tombstone.
 func (s *Shared) Tombstone(id raft.GroupID) (note []byte, ok bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -76,12 +77,12 @@ func (s *Shared) Removed() []raft.GroupID {
 	return slices.Sorted(maps.Keys(s.notes))
 }
 
-// tombstones are the removed groups as the writer knows them.
+// tombstones is the writer's view of the removed groups, including removals that are not durable yet.
 type tombstones struct {
 	notes map[raft.GroupID]string
 	order []raft.GroupID // oldest first
-	bytes int            // of their records
-	dirty []raft.GroupID // to be published
+	bytes int            // the total size of the tombstone records
+	dirty []raft.GroupID // groups with changes that readers don't see yet
 }
 
 func (t *tombstones) add(id raft.GroupID, note string) {
@@ -99,7 +100,7 @@ func (t *tombstones) drop(id raft.GroupID) {
 	}
 	delete(t.notes, id)
 	t.bytes -= removeBytes(id, note)
-	copy(t.order[1:], t.order[:slices.Index(t.order, id)]) // nothing, for the oldest
+	copy(t.order[1:], t.order[:slices.Index(t.order, id)]) // copies nothing if id is the oldest
 	t.order, t.dirty = t.order[1:], append(t.dirty, id)
 }
 

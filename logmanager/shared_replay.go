@@ -17,7 +17,7 @@ func (s *Shared) replayAll(numbers []uint64) (ending, error) {
 	if err != nil {
 		return last, err
 	}
-	s.move = move{} // it was not closed
+	s.move = move{} // abandon a move that has no closing record
 	return last, s.settleDamage()
 }
 
@@ -25,18 +25,18 @@ func (s *Shared) replayAll(numbers []uint64) (ending, error) {
 type sharedBatch struct {
 	*Shared
 	number  uint32
-	g       *sharedGroup // nil: not declared yet, or the batch is the store's own
+	g       *sharedGroup // nil if the group is not declared yet, or if the batch belongs to no group
 	at      int64        // offset of the record
 	opens   bool         // the batch is the first of its segment
-	listed  int          // groups in that opening
-	extends bool         // the batch had an entry before
-	copying bool         // entries belong to Shared.move
-	seen    Record       // what the record has done; no Kind: nothing for Scan
+	listed  int          // the number of groups listed so far, if opens is true
+	extends bool         // an earlier record of the batch was an entry
+	copying bool         // the following entries belong to Shared.move
+	seen    Record       // the current record, for Scan, which skips it if Kind is empty
 }
 
 var errBadRecord = errors.New("it is malformed, or does not fit the log before it")
 
-// replay carries out the records of a batch whose checksum is right.
+// replay applies the records of a batch whose checksum has been verified.
 func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 	b := sharedBatch{
 		Shared: s, number: h.group, g: s.byNumber[h.group], at: s.end + batchHead,
@@ -68,7 +68,7 @@ func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 	return nil
 }
 
-// next carries out the record at the start of rest, and returns its size.
+// next applies the record at the start of rest, and returns its size.
 func (b *sharedBatch) next(rest []byte) (int, error) {
 	n, kind, ok := recordSize(rest)
 	if !ok {
@@ -99,8 +99,8 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 	return n, nil
 }
 
-// declared adds the group that the first record of a payload declares; nil: there is no such
-// record.
+// declared adds and returns the group that the first record of payload declares. It returns nil if that record is not
+// a valid declaration.
 func (s *Shared) declared(number uint32, payload []byte) *sharedGroup {
 	n, kind, ok := recordSize(payload)
 	if !ok || kind != recordGroup {
@@ -154,15 +154,15 @@ func (b *sharedBatch) ofStore(kind byte, body []byte) bool {
 	return false
 }
 
-// listedGroup returns a group that an opening names; nil: it can't be. Only the first opening of
-// the stream brings new groups.
+// listedGroup returns the group that a record in a segment's opening batch names, or nil if the record is
+// inconsistent with the log. Only the stream's first segment may introduce groups in this way.
 func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	b.listed++
 	b.seen.Group = id
 	if len(b.segments) == 1 {
 		g := b.addIfNew(number, id)
 		if g != nil {
-			g.skipping = true // all that was in the segments before
+			g.skipping = true // the group's earlier records were in removed segments
 		}
 		return g
 	}
@@ -173,7 +173,8 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	return g
 }
 
-// takeCompaction takes the base that an opening records, and reports whether it fits the log.
+// takeCompaction handles the base that a segment's opening batch records for g. It reports whether the base is
+// consistent with g's log.
 func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	switch {
 	case b.dialect.compactsAtOpening:
@@ -184,8 +185,8 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	return g.idAt(base.Index) == base
 }
 
-// resume reports whether a recorded state is the group's. If records were missed it takes the state
-// over, without entries.
+// resume reports whether a recorded state matches g's replayed state. If replay has skipped records of g, resume
+// first adopts the recorded state, with an empty log.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard
@@ -194,8 +195,8 @@ func (g *sharedGroup) resume(said *state) bool {
 	return g.hard == said.hard && g.last == said.last && g.last.Term <= g.hard.Term
 }
 
-// rebase carries out a recorded compaction, and reports whether it fits the log. Damage before it
-// no longer matters.
+// rebase applies a recorded compaction, and reports whether it is consistent with g's log. It clears g's damage if
+// the lost entries are all compacted.
 func (g *sharedGroup) rebase(base raft.LogID) bool {
 	if base.Index < g.base.Index {
 		return true
@@ -214,7 +215,7 @@ func (b *sharedBatch) ofGroup(kind byte, body []byte) bool {
 	case b.copying:
 		return kind == recordState && b.closeMove(body)
 	case kind == recordMove || kind == recordMoveMore:
-		// A copy may lack its beginning, if that was compacted later and its segment is gone.
+		// The start of a copy may be missing, if those entries were compacted later and their segment was removed.
 		if b.copying = true; kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
@@ -226,7 +227,7 @@ func (b *sharedBatch) ofGroup(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	case b.extends && b.dialect.cutsByIndex: // see reserveRemoval
+	case b.extends && b.dialect.cutsByIndex: // a removal never follows entries in a batch; see reserveRemoval
 		return false
 	case kind == recordReset:
 		return isID && b.reset(id)

@@ -32,7 +32,7 @@ func (s *Shared) add(w *Write) error {
 		}
 	}
 	if w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 {
-		s.done.part = truncateAdded // as in nearly every write
+		s.done.part = truncateAdded // fast path: nearly every write has only entries
 	}
 	for ; s.done.part < truncateAdded; s.done.part++ {
 		if err := s.addPart(g, w, s.done.part+1); err != nil {
@@ -74,7 +74,7 @@ func (s *Shared) reserveRecord(g *sharedGroup, n int) error {
 	return nil
 }
 
-// addPart adds one of the parts before the entries, if the write has it.
+// addPart adds part p of w (its hard state, reset or truncation) to the buffer, if w has that part.
 func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 	switch {
 	case p == hardStateAdded && w.HardState != nil:
@@ -95,7 +95,7 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			return err
 		}
 		s.buf = s.dialect.appendCut(s.buf, last)
-		if !s.dialect.cutsByIndex { // such a cut frees no segment, see barrier
+		if !s.dialect.cutsByIndex { // a truncation by index frees no segment; see barrier
 			s.noteShrinking(g)
 		}
 		g.cut(last)
@@ -103,10 +103,10 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 	return nil
 }
 
-// reserveRemoval is reserveRecord for a cut or a reset, after which g ends at index last.
+// reserveRemoval is like reserveRecord, for a truncation or a reset that leaves last as g's last index.
 func (s *Shared) reserveRemoval(g *sharedGroup, n int, last raft.Index) error {
 	if s.dialect.cutsByIndex {
-		s.endBatch() // so a reader that begins at the head of a batch finds no removed entries in it
+		s.endBatch() // start a new batch, so that a reader that scans from a batch header finds no removed entries
 	}
 	if err := s.reserveRecord(g, n); err != nil {
 		return err
@@ -134,7 +134,8 @@ func (s *Shared) Compact(id raft.GroupID, to raft.Index) {
 	}
 }
 
-// compact writes nothing, so it works on a full disk. The next opening records it.
+// compact compacts g in memory only, so it works on a full disk. The next segment's opening batch records the new
+// base.
 func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	if to > g.base.Index {
 		s.noteShrinking(g)
@@ -142,7 +143,8 @@ func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	}
 }
 
-// noteShrinking is called before a group loses entries. That ends its move: the copy may have them.
+// noteShrinking must be called before g loses entries. It cancels a move of g, because the copy may contain those
+// entries.
 func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}
@@ -160,8 +162,8 @@ func (s *Shared) openingBytes() int64 {
 	return n
 }
 
-// addOpening adds the state of every group, and the tombstones. So only entries keep an older
-// segment alive.
+// addOpening adds the batch that begins a segment, with the state of every group and all tombstones. Older segments
+// are then needed only for their entries.
 func (s *Shared) addOpening() {
 	s.beginBatch(0)
 	for _, g := range s.groups {
@@ -179,13 +181,13 @@ func (s *Shared) addOpening() {
 	s.last().opened, s.mayRetire, s.plan.valid = true, true, false
 }
 
-// change makes records durable that belong to no [Write]. After [ErrAgain], what add has put into
-// the buffer stays there for the next flush.
+// change calls add to buffer records that belong to no [Write], and makes them durable. After [ErrAgain], the records
+// stay in the buffer for the next flush.
 func (s *Shared) change(add func() error) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = errUnfinished // stays after a panic
+	s.failed = errUnfinished // remains set after a panic
 	err := s.flush()
 	if err == nil {
 		err = add()

@@ -12,18 +12,17 @@ import (
 // Only one goroutine calls Write at a time. Read and Load may be called concurrently with it, and
 // by several goroutines.
 type Store interface {
-	// Load returns what the store has of a group; a zero Stored if the group is unknown.
+	// Load returns the stored state of a group, or a zero Stored if the group is unknown.
 	Load(group raft.GroupID) (Stored, error)
 
-	// Write carries out the writes in order, and returns when all of them are durable, after a single
-	// sync. After an error, unless it is [ErrAgain], each of these writes may or may not be durable,
-	// and all later calls fail, because a failed fsync can't be repeated. The store does not keep the
-	// slices, nor the entries' data.
+	// Write executes the writes in order, and returns when all of them are durable, after a single sync. After any
+	// error but [ErrAgain], each of the writes may or may not be durable, and all later calls fail, because a failed
+	// fsync can't be retried. The store retains neither the slices nor the entries' data.
 	Write(batch []Write) error
 
-	// Read appends the entries from lo to hi, both included, to dst. It stops before their frames
-	// exceed maxBytes, but returns at least one entry. The caller owns the entries' data.
-	// raft.ErrCompacted: the log begins after lo.
+	// Read appends the entries from lo to hi, inclusive, to dst. It stops before their encoded size exceeds maxBytes,
+	// but returns at least one entry. The caller owns the entries' data. The error wraps raft.ErrCompacted if the log
+	// begins after lo.
 	Read(group raft.GroupID, lo, hi raft.Index, maxBytes int, dst []raft.Entry) ([]raft.Entry, error)
 
 	// Close releases the store's files. No Write may be in progress, and none may follow.
@@ -40,16 +39,16 @@ var ErrAgain = errors.New("write incomplete, to be repeated")
 // commands before the disk is full. Only the goroutine that calls Write calls these methods.
 type BoundedStore interface {
 	Store
-	// Room returns how many more bytes of entries can be written, as far as the store can tell;
-	// math.MaxInt64 if the file system reports no size.
+	// Room returns an estimate of how many more bytes of entries can be written, or math.MaxInt64 if the file system
+	// reports no size.
 	Room() int64
-	// Compact does what Write.Compact does. It is called before a Write that ended with [ErrAgain] is
-	// repeated, because it may free the space for that.
+	// Compact has the same effect as Write.Compact. It is called before retrying a Write that failed with [ErrAgain],
+	// because it may free the space that the Write needs.
 	Compact(group raft.GroupID, to raft.Index)
 }
 
-// CheckedStore is a [Store] that can tell whether a restart would find its files. Writes don't show
-// that, because an open file can still be used after its removal.
+// CheckedStore is a [Store] that can check whether a restart would find its files. Successful writes don't prove
+// that, because an open file remains usable after it is removed.
 type CheckedStore interface {
 	Store
 	// Check returns an error if the files were removed, moved or replaced. Only the goroutine that
@@ -57,8 +56,8 @@ type CheckedStore interface {
 	Check() error
 }
 
-// CompactAhead carries out the compactions that are queued behind a write without space: they are
-// what makes space. They concern durable entries only, so the order does not matter.
+// CompactAhead executes the compactions of writes that are queued behind a write that ran out of space, because they
+// may free that space. They affect only durable entries, so it is safe to execute them out of order.
 func CompactAhead(s BoundedStore, queued []Write) {
 	for i := range queued {
 		if to := queued[i].Compact; to > 0 {
@@ -70,13 +69,19 @@ func CompactAhead(s BoundedStore, queued []Write) {
 // Write is a change of one group's log and hard state. Its parts take effect in the order of the
 // fields.
 type Write struct {
-	Seq       uint64          // the write's number, rising within a group; 0: nothing to write
-	Group     raft.GroupID    //
-	HardState *raft.HardState // nil: unchanged
-	Reset     raft.LogID      // remove all entries: the next one follows this one; zero: no reset
-	Truncate  raft.Index      // remove this entry and all after it; 0: none
-	Entries   []raft.Entry    // append these; they follow the last entry without a gap
-	Compact   raft.Index      // entries up to here may be removed at any time; 0: none
+	// Seq numbers the writes of a group in increasing order. It is 0 if there is nothing to write.
+	Seq   uint64
+	Group raft.GroupID
+	// HardState, if not nil, replaces the stored hard state.
+	HardState *raft.HardState
+	// Reset, if not zero, removes all entries. The log then continues after the entry with this id.
+	Reset raft.LogID
+	// Truncate, if not 0, removes the entry at this index and all later entries.
+	Truncate raft.Index
+	// Entries are appended to the log. They follow its last entry without a gap.
+	Entries []raft.Entry
+	// Compact, if not 0, allows the store to remove the entries up to this index at any time.
+	Compact raft.Index
 }
 
 func (w *Write) empty() bool {
@@ -84,26 +89,27 @@ func (w *Write) empty() bool {
 		len(w.Entries) == 0
 }
 
-// Stored is what a store has of one group when a member starts.
+// Stored is the durable state of one group, which a member loads when it starts.
 type Stored struct {
-	HardState      raft.HardState
-	Base           raft.LogID   // the entry before the first one; zero while nothing was compacted
-	Last           raft.LogID   // the last entry; equal to Base if there is none
+	HardState raft.HardState
+	// Base is the entry before the first entry of the log. It is zero until the log is compacted.
+	Base raft.LogID
+	// Last is the last entry, or Base if the log is empty.
+	Last           raft.LogID
 	Runs           []Run        // the terms of the entries after Base, oldest first
 	Configurations []raft.Entry // all configuration entries in the log, oldest first
-	// Sizes has the approximate sizes of the entries, oldest first. It may be nil: then limits in
-	// bytes, such as a witness's, count only the entries since the start.
+	// Sizes has the approximate cumulative sizes of the entries, oldest first. If it is nil, limits on the log's size
+	// in bytes, such as a witness's, count only the entries appended since the member started.
 	Sizes []SizeMark
 }
 
-// SizeMark says that the entries up to Index take Total bytes, counted from an entry that is the
-// same for all marks of a log.
+// SizeMark records that the entries up to Index take Total bytes. All marks of a log count from the same entry.
 type SizeMark struct {
 	Index raft.Index
 	Total int64
 }
 
-// Empty reports whether the store has nothing of the group, except maybe its incarnation.
+// Empty reports whether nothing is stored for the group, except possibly its incarnation.
 func (s *Stored) Empty() bool {
 	return s.HardState.Term == 0 && s.HardState.Vote == "" && s.Last == raft.LogID{}
 }

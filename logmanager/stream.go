@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// stream is a sequence of batches in segment files. It makes batches durable and finds their end
-// after a crash. Their meaning is up to its content.
+// stream is a sequence of batches in segment files. It makes batches durable, and finds the last complete batch after
+// a crash. The content field interprets the batches.
 type stream struct {
 	content  content
 	dialect  *dialect
@@ -24,10 +24,10 @@ type stream struct {
 	covered  func(raft.GroupID) raft.Index
 	visit    func(*Record) error
 	lock     vfs.Lock
-	names    vfs.Dir // dir, open
+	names    vfs.Dir // the open handle of dir
 	mark     markFile
-	marking  sync.Mutex    // guards mark, once there is a preparer
-	durable  atomic.Uint64 // sequence of the last batch that this process has made durable
+	marking  sync.Mutex    // guards mark while the preparer runs
+	durable  atomic.Uint64 // the sequence number of the last batch that this process has made durable
 	preparer preparer
 	spares   spares
 	retired  retired
@@ -36,37 +36,41 @@ type stream struct {
 
 	segments  []*segment // oldest first; the last one is written to
 	end       int64      // where the next append goes in the last segment
-	opening   int64      // size of the last segment's head and first batch
-	sequence  uint64     // of the last batch
-	clean     bool       // the last batch says that the store was closed
-	failed    error      // why no write is possible
-	done      step       // how far an interrupted Write has come
+	opening   int64      // the size of the last segment's header and first batch
+	sequence  uint64     // the sequence number of the last batch
+	clean     bool       // the last batch records a clean shutdown
+	failed    error      // if not nil, every write fails with this error
+	done      step       // the progress of the current Write, kept for a retry after ErrAgain
 	mayRetire bool       // the first segment may no longer be needed
 	direct    direct
 
-	buf  []byte // the append being made
-	head int    // where the open batch begins in buf; -1: none is open
-	open batch  // the open batch
-	back uint32 // completed batches in buf
+	// buf collects the batches of the next append.
+	buf []byte
+	// head is the offset in buf of the batch that is being built, or -1 if there is no such batch.
+	head int
+	open batch  // the header of the batch that is being built
+	back uint32 // the number of completed batches in buf
 }
 
-// content is what a stream asks of the groups in it, see [Shared].
+// content encodes and interprets the records in a stream. [Shared] implements it.
 type content interface {
-	// add encodes a write into the buffer, from where stream.done says.
+	// add encodes a write into the stream's buffer, resuming at the position in stream.done.
 	add(w *Write) error
-	// addOpening adds the batch that begins a segment. It has at most openingBytes.
+	// addOpening adds the opening batch of a segment, which records the state of all groups. Its size is at most
+	// openingBytes.
 	addOpening()
 	openingBytes() int64
-	// publish shows readers what was added, which is durable now.
+	// publish makes the added records visible to readers. They are durable by now.
 	publish()
-	// retireFront retires the segments that no group needs. All that was added is durable.
+	// retireFront retires the oldest segments if no group needs them. All added records are durable when it is
+	// called.
 	retireFront()
 
-	// replayAll reads the segments with stream.replayFrom, which calls the other two.
+	// replayAll reads the segments using stream.replayFrom, which calls replay and isolate.
 	replayAll(numbers []uint64) (ending, error)
 	replay(seg *segment, h *batch, payload []byte) error
-	// isolate is given a batch whose payload was damaged after it had been durable. It reports whether
-	// the replay can go on without it.
+	// isolate handles a batch whose payload was corrupted after it had become durable. It reports whether the replay
+	// can continue without the batch.
 	isolate(seg *segment, h *batch, payload []byte) bool
 }
 
@@ -124,7 +128,7 @@ func (s *stream) close() error {
 	}
 	var err error
 	if s.failed == nil {
-		err = s.clearStale() // first, so that the close proves that the zeros are durable
+		err = s.clearStale() // before the close record, which then proves that the zeros are durable
 	}
 	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {
 		err = errors.Join(err, s.writeClose())

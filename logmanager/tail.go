@@ -8,57 +8,56 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tail is the log of one member in memory, as the protocol sees it (§5.3): all its terms and
-// configurations, its newest entries, and how much of it is durable. It does no I/O. It collects
-// changes into a [Write]; the owner takes that with TakeWrite, has it carried out, and reports that
-// with Written.
+// Tail is the in-memory view of one member's log that the protocol uses (§5.3). It has all terms and configurations,
+// the newest entries, and the index up to which the log is durable. It does no I/O, but collects changes into a
+// [Write]. The caller gets that from TakeWrite, passes it to a store, and calls Written when it is durable.
 //
 // Only one goroutine uses a Tail. The entries that it returns are shared, and never change.
 type Tail struct {
-	base raft.LogID // the entry before the first one in the log
+	base raft.LogID // the entry before the log's first entry
 	last raft.LogID
 	runs runs
 
-	// entries are the newest ones, up to last without a gap. Older ones are only on disk.
+	// entries caches the newest entries, up to last without a gap. Older entries are only on disk.
 	entries    []raft.Entry
-	bytes      int // of their frames
-	cacheBytes int // of entries to keep in memory although they could be read from disk
-	// released is how many bytes were released from the front of entries since their array was
-	// allocated. The array still refers to them. It can't be cleared, because callers share it.
+	bytes      int // the encoded size of entries
+	cacheBytes int // how many bytes of durable entries to cache
+	// released counts the bytes dropped from the front of entries since the backing array was allocated. The array
+	// still references those entries, and can't be cleared because callers share it.
 	released int
 
-	configurations []raft.Configuration // all in the log, oldest first
-	empty          raft.Configuration   // in force while there is none
+	configurations []raft.Configuration // oldest first
+	empty          raft.Configuration   // returned while the log has no configuration
 
 	sizes sizeIndex
 
 	hard    raft.HardState
 	durable raft.Index
 
-	// The next write.
-	seq         uint64 // its number; all writes taken before have lower ones
-	pending     bool   // it has something to write
+	// The following fields describe the next write, which TakeWrite has not returned yet.
+	seq         uint64 // the number of the next write
+	pending     bool   // there are changes for TakeWrite to return
 	hardChanged bool
-	reset       raft.LogID // zero: no reset
-	truncate    raft.Index // 0: no truncation
-	compact     raft.Index // 0: no compaction
-	firstNew    raft.Index // its first entry; last.Index+1: none
+	reset       raft.LogID
+	truncate    raft.Index
+	compact     raft.Index
+	firstNew    raft.Index // the first unwritten entry, or last.Index+1 if there is none
 
 	marks []mark // writes in flight, oldest first
 }
 
-// mark says up to which index a write in flight agrees with the current log. A truncation lowers
-// it, because what the write makes durable after that index is no longer in the log.
+// mark records the index up to which a write in flight agrees with the current log. A truncation lowers that index,
+// because the write's later entries are no longer in the log.
 type mark struct {
 	seq    uint64
 	agrees raft.Index
 }
 
-// NewTail returns the log that a store has, following the newest snapshot (zero: there is none). It
-// keeps up to cacheBytes of the newest entries in memory, and those that are not durable.
+// NewTail returns the Tail for a stored log and the newest snapshot, which is zero if there is no snapshot. The Tail
+// caches up to cacheBytes of the newest entries, and all entries that are not durable yet.
 //
-// If the log ends before the snapshot, or has another entry at its end, the member has crashed
-// after it published the snapshot and before it reset the log. So the log is reset now.
+// If the log does not contain the snapshot's last entry, the member crashed after it published the snapshot and
+// before it reset the log. NewTail then resets the log.
 func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error) {
 	t := &Tail{
 		base: s.Base, last: s.Last, hard: s.HardState, durable: s.Last.Index,
@@ -94,8 +93,8 @@ func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error
 	return t, nil
 }
 
-// addConfiguration adds a stored configuration. It must be in the log: if a store failed to remove
-// one whose entry was truncated, that must never be in force again.
+// addConfiguration adds a stored configuration entry, after checking that the log contains it. If a store failed to
+// remove the configuration of a truncated entry, that configuration must never take effect again.
 func (t *Tail) addConfiguration(e *raft.Entry) error {
 	if term, ok := t.TermAt(e.Index); !ok || e.Index == t.base.Index || term != e.Term {
 		return fmt.Errorf("configuration %v is not in the log", e.ID())
@@ -117,7 +116,7 @@ func (t *Tail) addConfiguration(e *raft.Entry) error {
 // Last returns the id of the last entry.
 func (t *Tail) Last() raft.LogID { return t.last }
 
-// First returns the index of the first entry. If the log is empty, that is the next one.
+// First returns the index of the first entry or, if the log is empty, of the next entry to be appended.
 func (t *Tail) First() raft.Index { return t.base.Index + 1 }
 
 // Durable returns the index up to which the current log is durable.
@@ -136,8 +135,8 @@ func (t *Tail) Configuration() *raft.Configuration {
 	return &t.empty
 }
 
-// TermAt returns the term of the entry at i, which may be the base. It returns false if the log
-// does not have it.
+// TermAt returns the term of the entry at i, which may be the entry just before First. It returns false if i is
+// outside the log.
 func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	switch {
 	case i == t.last.Index:
@@ -150,9 +149,8 @@ func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	return t.runs.termAt(i), true
 }
 
-// NewestWithin returns the last entry at or before i whose term is at most term. If another log has
-// that term at i, the two can't agree after this entry. This skips whole terms (§5.3, last
-// paragraph).
+// NewestWithin returns the last entry at or before i whose term is at most term. A log that has that term at i can't
+// match this log after the returned entry, so a search for the match can skip whole terms (§5.3, last paragraph).
 func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	i = min(i, t.last.Index)
 	if i <= t.base.Index {
@@ -168,7 +166,7 @@ func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	return t.base
 }
 
-// Append adds entries to the log and to the next write. It keeps their data.
+// Append adds entries to the log and to the next write. It retains their data.
 func (t *Tail) Append(entries ...raft.Entry) error {
 	if len(entries) > cap(t.entries)-len(t.entries) {
 		t.reallocate(len(entries))
@@ -196,14 +194,14 @@ func (t *Tail) Append(entries ...raft.Entry) error {
 	return nil
 }
 
-// reallocate moves the entries to a new array, with room for more. It doubles their number, because
-// Release removes entries at the front, so that this is needed again and again.
+// reallocate moves the cached entries to a new array with capacity for more entries. It also doubles the capacity,
+// because Release drops entries at the front, which would otherwise force frequent reallocations.
 func (t *Tail) reallocate(more int) {
 	t.entries = append(make([]raft.Entry, 0, 2*len(t.entries)+more), t.entries...)
 	t.released = 0
 }
 
-// Truncate removes the entry at i and all after it, also with the next write.
+// Truncate removes the entry at i and all later entries, and records the truncation in the next write.
 func (t *Tail) Truncate(i raft.Index) {
 	invariant.Check(i > t.base.Index && i <= t.last.Index,
 		"a truncation removes existing entries",
@@ -214,7 +212,7 @@ func (t *Tail) Truncate(i raft.Index) {
 		for _, e := range t.entries[i-first:] {
 			t.bytes -= e.FrameBytes()
 		}
-		// A new array: writes and messages in flight share the old one.
+		// Copy to a new array, because writes and messages in flight share the old one.
 		t.entries = append(make([]raft.Entry, 0, cap(kept)), kept...)
 	} else {
 		t.entries, t.bytes = nil, 0
@@ -235,8 +233,7 @@ func (t *Tail) Truncate(i raft.Index) {
 	}
 }
 
-// lowerMarks notes that nothing after i is durable, and that the writes in flight don't change
-// that.
+// lowerMarks records that no entry after i is durable, even when the writes in flight complete.
 func (t *Tail) lowerMarks(i raft.Index) {
 	t.durable = min(t.durable, i)
 	for m := range t.marks {
@@ -244,7 +241,7 @@ func (t *Tail) lowerMarks(i raft.Index) {
 	}
 }
 
-// SetHardState sets term and vote, also with the next write. The incarnation does not change.
+// SetHardState sets the term and the vote, and adds them to the next write. The incarnation does not change.
 func (t *Tail) SetHardState(h raft.HardState) {
 	h.Incarnation = t.hard.Incarnation
 	invariant.Check(h.Term > t.hard.Term || (h.Term == t.hard.Term && t.hard.Vote == ""),
@@ -252,10 +249,10 @@ func (t *Tail) SetHardState(h raft.HardState) {
 	t.hard, t.hardChanged, t.pending = h, true, true
 }
 
-// SetIncarnation gives the log another incarnation, also with the next write.
+// SetIncarnation sets the incarnation in the hard state, and adds it to the next write.
 func (t *Tail) SetIncarnation(n uint64) {
 	t.hard.Incarnation, t.hardChanged, t.pending = n, true, true
 }
 
-// SetLease sets the lease of the hard state, also with the next write.
+// SetLease sets the lease duration in the hard state, and adds it to the next write.
 func (t *Tail) SetLease(d time.Duration) { t.hard.Lease, t.hardChanged, t.pending = d, true, true }

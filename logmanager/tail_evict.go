@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Evict removes the durable entries up to i from memory, whatever the size of the cache. It may be
-// called often: the others are only copied when that frees at least as much as they take.
+// Evict removes the durable entries up to i from memory, regardless of the cache size. It is cheap to call often: the
+// remaining entries are copied only if that frees at least as much memory as they use.
 func (t *Tail) Evict(i raft.Index) {
 	for len(t.entries) > 0 && t.FirstInMemory() <= min(i, t.durable, t.firstNew-1) {
 		bytes := t.entries[0].FrameBytes()
@@ -21,5 +21,6 @@ func (t *Tail) Evict(i raft.Index) {
 	}
 }
 
-// spareMarks is more than the writes in flight while the disk keeps up.
+// spareMarks is the capacity of Tail.marks above which Evict frees the slice. Fewer writes than this are in flight
+// while the disk keeps up.
 const spareMarks = 16

@@ -7,11 +7,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sizeIndex knows how many bytes a part of the log takes, to within sizeStep, without reading the
-// disk. It has a mark for each sizeStep of appended frames, and the marks that the store had at the
-// start.
+// sizeIndex estimates the size of any part of the log, to within sizeStep, without reading the disk. It starts with
+// the marks loaded from the store, and adds one for each sizeStep bytes appended.
 type sizeIndex struct {
-	total int64 // of all frames, without truncated ones
+	total int64 // the cumulative size of all entries, except truncated ones
 	marks []SizeMark
 }
 
@@ -36,7 +35,7 @@ func (s *sizeIndex) add(e *raft.Entry) {
 func (s *sizeIndex) truncate(i raft.Index) {
 	n := sort.Search(len(s.marks), func(n int) bool { return s.marks[n].Index >= i })
 	if n < len(s.marks) {
-		s.total = s.marks[n].Total - sizeStep // what is left after the last mark is unknown
+		s.total = s.marks[n].Total - sizeStep // an estimate: sizes between marks are unknown
 	}
 	s.marks = s.marks[:n]
 	if n > 0 {
@@ -50,8 +49,8 @@ func (s *sizeIndex) compact(i raft.Index) {
 	s.marks = append([]SizeMark(nil), s.marks[n:]...)
 }
 
-// Trailing returns the highest index such that the entries after it, up to i, take at least that
-// many bytes, roughly. It returns 0 if all known entries take less.
+// Trailing returns the highest index such that the entries after it, up to i, take roughly bytes or more. It returns
+// 0 if all known entries together are smaller.
 func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })
@@ -66,7 +65,7 @@ func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	return marks[n-1].Index
 }
 
-// BytesAfter returns how many bytes the entries after i take, roughly; 0 if there are none.
+// BytesAfter returns the approximate size of the entries after i, or 0 if there are none.
 func (t *Tail) BytesAfter(i raft.Index) int64 {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index >= i })

@@ -26,8 +26,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	}
 }
 
-// SetConfiguration adds the configuration of a snapshot, if the one before the log's first entry
-// was unknown. Later configurations in the log stay in force.
+// SetConfiguration adds the configuration of a snapshot, for the case that the configuration before the log's first
+// entry was unknown. Later configurations in the log stay in force.
 func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	later := t.configurations
 	for len(later) > 0 && later[0].Index <= snapshot.Index {
@@ -36,8 +36,8 @@ func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	t.configurations = append([]raft.Configuration{snapshot.Clone()}, later...)
 }
 
-// Compact removes the entries up to index to from the log. A durable snapshot must cover them.
-// Cache and store may keep them for a while, but the log no longer has them.
+// Compact removes the entries up to index to from the log. A durable snapshot must cover them. The cache and the
+// store may free them later.
 func (t *Tail) Compact(to raft.Index) {
 	invariant.Check(to <= t.durable, "only durable entries are compacted",
 		uint64(to), uint64(t.durable))

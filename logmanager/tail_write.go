@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Seq returns the number of the write that a promise made now must wait for: when Written reports
-// it, the current log and hard state are durable.
+// Seq returns the number of the write that a response made now must wait for. Once Written is called with that
+// number, the current log and hard state are durable.
 func (t *Tail) Seq() uint64 {
 	if t.pending {
 		return t.seq
@@ -37,7 +37,7 @@ func (t *Tail) TakeWrite(w *Write) bool {
 	return true
 }
 
-// Written reports that all writes up to number seq are durable.
+// Written records that all writes up to number seq are durable.
 func (t *Tail) Written(seq uint64) {
 	done := 0
 	for done < len(t.marks) && t.marks[done].seq <= seq {
@@ -63,9 +63,9 @@ func (t *Tail) FirstInMemory() raft.Index {
 	return t.last.Index + 1 - raft.Index(len(t.entries))
 }
 
-// Entries returns the entries from lo to hi. It stops before their frames exceed maxBytes, but
-// returns at least one. It returns none if lo is not in memory, and must be read from the store.
-// The slice is shared: the caller must not change it.
+// Entries returns the entries from lo to hi. It stops before their encoded size exceeds maxBytes, but returns at
+// least one entry. If lo is not in memory, it returns nil, and the caller must read from the store. The slice is
+// shared: the caller must not change it.
 func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 	first := t.FirstInMemory()
 	hi = min(hi, t.last.Index)
@@ -84,8 +84,8 @@ func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 	return t.entries[from:n:n]
 }
 
-// Release releases the oldest durable entries from memory while the cache is over its size. Entries
-// after keep will be needed soon: they stay until the cache is over twice its size.
+// Release drops the oldest durable entries from memory while the cache exceeds its size. Entries after keep will be
+// needed soon, so they stay until the cache exceeds twice its size.
 func (t *Tail) Release(keep raft.Index) {
 	n, bytes := 0, t.bytes
 	first := t.FirstInMemory()
@@ -104,5 +104,5 @@ func (t *Tail) Release(keep raft.Index) {
 	}
 }
 
-// CachedBytes returns the size of the frames in memory.
+// CachedBytes returns the encoded size of the entries in memory.
 func (t *Tail) CachedBytes() int { return t.bytes }

@@ -12,24 +12,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// watermark is a batch up to which the log is durable, and the newest segment at that time. A log
-// that ends before its watermark is damaged. The watermark has its own file, because the segments
-// alone can't show that their end is lost: without its last segment, or with zeros over the last
-// writes, a log just looks shorter.
+// watermark identifies a batch up to which the log is durable, and the newest segment at that time. A log that ends
+// before its watermark is corrupt. The watermark has its own file, because the segments can't reveal the loss of
+// their end: without its last segment, or with zeros over the last writes, a log just looks shorter.
 //
-// Invariant: the batch is durable before the watermark is written. So after a crash at any moment
-// there is one that is true, maybe an older one.
+// Invariant: the batch is durable before the watermark is written. After any crash the file therefore has a valid
+// watermark, although possibly an older one.
 type watermark struct{ segment, sequence uint64 }
 
-// The file has two watermarks, and the older one is overwritten: an interrupted write leaves the
-// other. Nothing is created or allocated after the first time, so that a full disk or a lack of
-// file descriptors does not matter.
+// The watermark file has two slots. Each update overwrites the older slot, so an interrupted write leaves the other
+// intact. Updates create and allocate nothing, so they work on a full disk and without free file descriptors.
 const (
 	markName    = "WATERMARK"
 	markMagic   = "JRAFTMRK"
 	markVersion = 1
 	markBytes   = 40
-	markStride  = 4096 // offset of the second one: no sector has parts of both
+	markStride  = 4096 // the offset of the second slot, which shares no sector with the first
 )
 
 // markFile is the open file with the watermarks.
@@ -37,11 +35,11 @@ type markFile struct {
 	name   string
 	file   vfs.File
 	newest watermark
-	next   int64 // offset of the older one
+	next   int64 // the offset of the older slot, which is overwritten next
 }
 
-// openMark opens the file, or creates it. A damaged watermark is ignored, because that does not
-// mean that the log is damaged.
+// openMark opens or creates the watermark file. It ignores a corrupt slot, which does not imply that the log is
+// corrupt.
 func openMark(files vfs.FS, dir string) (m markFile, err error) {
 	m.name = path.Join(dir, markName)
 	m.file, err = files.Open(m.name)
@@ -74,8 +72,8 @@ func (w watermark) before(x watermark) bool {
 	return w.segment < x.segment || w.segment == x.segment && w.sequence < x.sequence
 }
 
-// raise writes and syncs a watermark, unless it is the same as the newest. If there is no space for
-// it, the older one remains, which is true as well; see [stream.writeCached].
+// raise writes and syncs w if it is newer than the stored watermark. If the write fails for lack of space (see
+// [stream.writeCached]), the older watermark remains, and is still valid.
 func (m *markFile) raise(w watermark) error {
 	if !m.newest.before(w) {
 		return nil
@@ -94,7 +92,7 @@ func (m *markFile) raise(w watermark) error {
 	return nil
 }
 
-// encode returns
+// encode returns the watermark in this layout:
 //
 //	0   magic     "JRAFTMRK"
 //	8   version   uint32
@@ -112,7 +110,7 @@ func (w watermark) encode() []byte {
 	return b
 }
 
-// decodeMark returns the watermark in b and its version; zeros if there is none.
+// decodeMark returns the watermark in b and its format version, or zeros if b is not a valid watermark.
 func decodeMark(b []byte) (w watermark, version uint32) {
 	sum := binary.LittleEndian.Uint32(b[12:])
 	binary.LittleEndian.PutUint32(b[12:], 0)
@@ -143,13 +141,12 @@ func (s *stream) raiseMark() error {
 	return s.mark.raise(watermark{s.last().number, s.sequence})
 }
 
-// batchesPerBlock is more batches than fit into a block of 4 KiB.
+// batchesPerBlock is an upper bound on the number of batches in a block of 4 KiB.
 const batchesPerBlock = 4096 / batchHead
 
-// followWithMark raises the watermark of a log that has written little or nothing since the last
-// call. Small appends share their block with the later ones that prove them, so damage to that
-// block would pass for an interrupted append. A faster log is spared the sync: it has only recent
-// appends in its last block.
+// followWithMark raises the watermark if the log has written little or nothing since the last call. A small append
+// shares its disk block with the later appends that prove it was complete, so corruption of that block would look
+// like an interrupted append. A busy log skips the extra sync, because its last block has only recent appends.
 func (s *stream) followWithMark() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.seen

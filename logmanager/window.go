@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// window is a part of a segment in memory.
+// window is a read buffer over part of a segment.
 type window struct {
-	least   int // bytes to read from disk at once
+	least   int // the minimum number of bytes to read from disk at once
 	segment *segment
 	data    []byte
 	from    int64 // where data begins in the segment
@@ -35,7 +35,7 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	}
 	w.data, w.from = w.data[:want], at
 	err := w.segment.readAt(w.data, at)
-	if err != nil && want > n { // a bad sector after what is needed
+	if err != nil && want > n { // a bad sector may lie beyond the n requested bytes
 		w.data = w.data[:n]
 		err = w.segment.readAt(w.data, at)
 	}
@@ -46,8 +46,7 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	return w.data[:n], nil
 }
 
-// head decodes the head of a batch. It returns false if there is no valid one that belongs to the
-// segment.
+// head decodes the batch header at offset at into h. It returns false if no valid header of this segment is there.
 func (w *window) head(h *batch, at int64) (bool, error) {
 	if w.segment.size-at < batchHead {
 		return false, nil
@@ -56,8 +55,8 @@ func (w *window) head(h *batch, at int64) (bool, error) {
 	return err == nil && h.decode(b, w.segment), err
 }
 
-// nextHead finds the first valid head from at on, and returns its offset: end or more if none
-// begins before end.
+// nextHead returns the offset of the first valid batch header at or after offset at. It returns end or more if no
+// header begins before end.
 func (w *window) nextHead(h *batch, at, end int64) (int64, error) {
 	for at < end && w.segment.size-at >= batchHead {
 		if valid, err := w.head(h, at); valid || err != nil {
@@ -71,7 +70,8 @@ func (w *window) nextHead(h *batch, at, end int64) (int64, error) {
 	return end, nil
 }
 
-// lastNonZero returns where the last byte that is not zero ends, or at if all from there on are.
+// lastNonZero returns the offset just after the segment's last nonzero byte. If only zeros follow offset at, it
+// returns at.
 func (w *window) lastNonZero(at int64) (end int64, err error) {
 	end = at
 	for at < w.segment.size {

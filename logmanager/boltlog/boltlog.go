@@ -29,7 +29,7 @@ import (
 const (
 	version = 2
 
-	// deleteAtOnce is how many compacted entries a write deletes at most, unless room is short.
+	// deleteAtOnce is the most compacted entries that one write deletes, unless disk space is low.
 	deleteAtOnce = 10_000
 
 	// newFile is the number of bbolt's last transaction in a new file.
@@ -41,10 +41,10 @@ var (
 	groupsBucket = []byte("groups")
 	versionKey   = []byte("version")
 	ownerKey     = []byte("owner")
-	sumKey       = []byte("sum") // of all groups
+	sumKey       = []byte("sum") // the sum of the checksums of all groups' records
 )
 
-// Options say whose log it is. A file of another peer or cluster is rejected.
+// Options identify the owner of the log. A file of another peer or cluster is rejected.
 type Options struct {
 	Cluster string // the cluster id; may be empty
 	Peer    raft.PeerID
@@ -60,9 +60,9 @@ type Store struct {
 	// The fields below belong to the goroutine that writes.
 
 	failed   error
-	full     bool  // the last transaction found no space
+	full     bool  // the last transaction failed for lack of space
 	used     int64 // where bbolt's pages end
-	reserved int64 // up to where the file is known to have its disk space
+	reserved int64 // the offset up to which the file's disk space is known to be allocated
 }
 
 var (
@@ -86,7 +86,7 @@ func logBucket(g raft.GroupID) []byte { return []byte("log/" + g) }
 
 func key(i raft.Index) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
 
-// view reads the file.
+// view runs a read-only transaction. The string what names the operation in errors.
 func (s *Store) view(what string, read func(*bbolt.Tx) error) error {
 	return failure(what, s.guard(func() error { return s.db.View(read) }))
 }
@@ -110,7 +110,7 @@ func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 // sizeStep is how many bytes of entries lie between two marks of [logmanager.Stored].Sizes.
 const sizeStep = 256 << 10
 
-// loadGroup also returns the size of the largest frame.
+// loadGroup reads and verifies the log of a group. It also returns the size of the largest entry.
 func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest int, err error) {
 	r, err := readRecord(tx, group)
 	if err != nil {
@@ -179,10 +179,10 @@ func decode(group raft.GroupID, want raft.Index, k, v []byte) (raft.Entry, error
 	return e, nil
 }
 
-// frameSum returns what an entry adds to the sum in its group's record: the checksum in its frame.
+// frameSum returns the checksum in an entry's frame. The group's record stores the sum of these checksums.
 func frameSum(frame []byte) uint64 { return uint64(binary.LittleEndian.Uint32(frame[4:])) }
 
-// Write carries out the writes in one transaction. See [logmanager.Store].
+// Write executes the writes in one transaction. See [logmanager.Store].
 func (s *Store) Write(batch []logmanager.Write) error {
 	err := s.commit(batch)
 	if errors.Is(err, logmanager.ErrAgain) {
@@ -191,7 +191,7 @@ func (s *Store) Write(batch []logmanager.Write) error {
 	return err
 }
 
-// commit runs the transaction. Every error but [logmanager.ErrAgain] is final.
+// commit executes batch in one transaction. Any error but [logmanager.ErrAgain] fails the store permanently.
 func (s *Store) commit(batch []logmanager.Write) error {
 	if s.failed != nil {
 		return s.failed
@@ -229,7 +229,7 @@ func (s *Store) commit(batch []logmanager.Write) error {
 	return err
 }
 
-// write carries out one write, and updates the group's record.
+// write executes w, and updates the group's record r.
 func (s *Store) write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if w.HardState != nil {
 		r.hard = *w.HardState
@@ -308,8 +308,8 @@ func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	return nil
 }
 
-// compact sets the new base, if the write has a compaction. It deletes some of the entries up to
-// the base: a bounded number, so that no write takes long. The rest is invisible.
+// compact sets the new base, if w has a compaction. It deletes only a bounded number of the entries up to the base,
+// so that no write takes long. Readers ignore the others until a later write deletes them.
 func (s *Store) compact(b *bbolt.Bucket, w *logmanager.Write, r *record) (err error) {
 	if w.Compact > r.base.Index {
 		if w.Compact > r.last.Index {

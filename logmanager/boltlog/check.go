@@ -11,10 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bbolt's pages have no checksums, and it trusts whatever a damaged page says. It may fall back to
-// an older state of the whole file, use pages as free that are not, or access memory outside the
-// file, which no recover catches. So the structure of the file is checked before bbolt opens it.
-// The content has its own checksums, see [record].
+// bbolt's pages have no checksums, and bbolt trusts a corrupt page. It may then fall back to an older state of the
+// whole file, reuse pages that are not free, or access memory outside the file, which recover can't catch. So the
+// structure of the file is checked before bbolt opens it. The content has its own checksums; see [record].
 
 // The layout of bbolt's pages. Numbers are in the byte order of the machine.
 const (
@@ -35,13 +34,14 @@ const (
 
 var order = binary.NativeEndian
 
-// checker reads the file once, and notes the use of each page.
+// checker verifies the structure of a bbolt file in one pass, and checks that each page is accounted for exactly
+// once.
 type checker struct {
 	file     io.ReaderAt
 	pageSize int64
-	pages    uint64 // in the file
-	used     []bool // by page
-	left     uint64 // pages without a use so far
+	pages    uint64 // the number of pages in the file
+	used     []bool // indexed by page id
+	left     uint64 // the number of pages not yet accounted for
 }
 
 // checkFile returns the number of the last transaction in a bbolt file of that size. The error
@@ -118,7 +118,7 @@ func truncated(err error) error {
 	return err
 }
 
-// take notes that n pages, from id on, are in use.
+// take marks n pages, starting at id, as accounted for. It fails if any of them is already marked.
 func (c *checker) take(id, n uint64) error {
 	if id >= c.pages || n > c.pages-id {
 		return damage("page %d is outside the file", id)
@@ -180,7 +180,7 @@ func (c *checker) freelist(id uint64) error {
 // visit is called with each element of a leaf.
 type visit func(flags uint32, key, value []byte) error
 
-// tree checks the pages of a bucket. Its keys must be at least lo and less than hi; nil: no bound.
+// tree checks the B-tree rooted at page id. Its keys must be at least lo and less than hi. A nil bound is ignored.
 func (c *checker) tree(id uint64, lo, hi []byte, f visit) error {
 	page, err := c.read(id)
 	if err != nil {
@@ -189,7 +189,7 @@ func (c *checker) tree(id uint64, lo, hi []byte, f visit) error {
 	return c.elements(id, page, lo, hi, f)
 }
 
-// elements checks one page, and those below it.
+// elements checks one page and its descendants.
 func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 	flags, n := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
 	if flags != leafPage && flags != branchPage || pageHead+n*elementHead > len(page) ||
@@ -207,7 +207,7 @@ func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 	for i := range n {
 		at := pageHead + i*elementHead
 		e := page[at:]
-		key, ok := part(at, order.Uint32(e), order.Uint32(e[4:])) // of a branch
+		key, ok := part(at, order.Uint32(e), order.Uint32(e[4:])) // the layout of a branch element; a leaf is handled below
 		children[i] = order.Uint64(e[8:])
 		if flags == leafPage {
 			key, ok = part(at, order.Uint32(e[4:]), order.Uint32(e[8:]))

@@ -17,12 +17,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// file is a bbolt file, in which damage may show while it is open.
+// file wraps an open bbolt file, and survives the panics that corruption can cause in bbolt.
 type file struct {
 	db       *bbolt.DB
 	f        *os.File
-	panicked atomic.Bool // bbolt may hold its own locks forever
-	released bool        // after a panic
+	panicked atomic.Bool // bbolt has panicked, and may never release its own locks
+	released bool        // close has released the file after a panic
 }
 
 // open opens the file and locks it.
@@ -77,8 +77,8 @@ func (s *file) close() error {
 	return err
 }
 
-// check locks the file at path, checks its structure, and returns the number of its last
-// transaction; 0 if there is no file.
+// check locks the file at path, checks its structure, and returns the number of its last transaction, or 0 if the
+// file is missing or empty.
 func check(path string) (transaction uint64, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

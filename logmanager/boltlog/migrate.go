@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Version 1 has the same buckets of entries as version 2. Instead of records it has these two, by
-// group. Each value begins with the checksum of its rest.
+// Version 1 stores entries in the same buckets as version 2. Instead of records, it has the following two buckets,
+// keyed by group. Each value begins with a checksum of its remaining bytes.
 var (
 	hardBucket = []byte("hard") // term (8), vote
 	baseBucket = []byte("base") // term (8), index (8); only after a compaction or a reset
@@ -20,7 +20,7 @@ var (
 // migrate turns a file of version 1 into one of version 2. It verifies the entries and leaves them
 // in place, so it needs only a few pages of space.
 //
-// All of it is one transaction: after a crash or an error the file is wholly of one version.
+// The migration is a single transaction, so after a crash or an error the file is entirely in one version.
 func migrate(tx *bbolt.Tx) error {
 	if tx.Bucket(hardBucket) == nil || tx.Bucket(baseBucket) == nil ||
 		tx.Bucket(groupsBucket) != nil {
@@ -56,7 +56,7 @@ func recordsOfVersion1(tx *bbolt.Tx) (map[raft.GroupID]*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	hasLog := func(group, _ []byte) error { // every write made the group's bucket
+	hasLog := func(group, _ []byte) error { // in version 1, every write created the group's log bucket
 		if records[raft.GroupID(group)] == nil {
 			return damage("group %q has no bucket of entries", group)
 		}

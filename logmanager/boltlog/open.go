@@ -33,13 +33,13 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	}
 	s := &Store{files: files}
 	if err := s.open(path, false); err != nil {
-		if transaction == 0 && repeatable(err) { // half a new file would look damaged next time
+		if transaction == 0 && repeatable(err) { // a partly written new file would look corrupt next time
 			err = errors.Join(err, os.Truncate(path, 0))
 		}
 		return nil, failure("open "+path, err)
 	}
-	// Both steps are needed even if nothing is new: they sync what the last process may have left in
-	// the page cache only, because it was killed or its sync failed.
+	// The transaction and the directory sync are needed even if nothing changes. They make durable any data that the
+	// previous process left only in the page cache, because it was killed or its sync failed.
 	err = s.guard(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			return claim(tx, path, o, transaction <= newFile)
@@ -85,7 +85,7 @@ func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
 	return checkRecords(tx)
 }
 
-// addRecordBucket adds what a file of this version has before its first group.
+// addRecordBucket creates the empty bucket of group records, and stores the format version and the initial sum.
 func addRecordBucket(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket)
 	_, err := tx.CreateBucket(groupsBucket)

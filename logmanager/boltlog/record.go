@@ -10,18 +10,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// record is the state of one group. Hard state and log are under one key, so that neither can be
-// lost alone. The log must have exactly the entries that the record describes. So a missing entry
-// or bucket is damage, and so is an older version of an entry.
+// record is the state of one group. The hard state and the log's bounds share one key, so that neither can be lost
+// alone. The log must have exactly the entries that the record describes: a missing entry, a missing bucket or an
+// outdated entry counts as corruption.
 type record struct {
 	hard  raft.HardState
 	base  raft.LogID // the entry before the first one
 	last  raft.LogID // equal to base if there is no entry
-	first raft.Index // in the bucket; entries up to base are still to be deleted
-	sum   uint64     // of the checksums of all entries in the bucket
+	first raft.Index // the first index still in the bucket, which may have compacted entries awaiting deletion
+	sum   uint64     // the sum of the checksums of all entries in the bucket
 }
 
-const recordHead = 60 // checksum of the rest, the numbers; the vote follows
+// recordHead is the size of an encoded record without its trailing vote: a checksum and seven numbers.
+const recordHead = 60
 
 func (r *record) encode() []byte {
 	b := make([]byte, 4, recordHead+raft.MaxVoteBytes)
@@ -49,7 +50,7 @@ func decodeRecord(group raft.GroupID, b []byte) (*record, error) {
 	}, nil
 }
 
-// readRecord returns a group's record; a new one if there is none.
+// readRecord returns a group's record, or the record of an empty log if the group is unknown.
 func readRecord(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 	b := tx.Bucket(groupsBucket).Get([]byte(group))
 	if b == nil {
@@ -58,7 +59,7 @@ func readRecord(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 	return decodeRecord(group, b)
 }
 
-// groupSum returns what a group's record adds to the sum of all groups.
+// groupSum returns the checksum of a group's id and record. The value under sumKey is the sum of these checksums.
 func groupSum(group, record []byte) uint64 {
 	if record == nil {
 		return 0

@@ -13,20 +13,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bbolt copies every page that it changes. So a vote needs space, and so does the deletion that
-// would free some. For these the store keeps a reserve: zeros after the last page, which others who
-// fill the disk can't take. The file never shrinks; its free pages count as room.
+// bbolt copies every page that it changes, so even storing a vote or deleting entries needs free space. For such
+// writes the store keeps a reserve of zeros after the last page, which other programs that fill the disk can't take.
+// The file never shrinks, but its free pages count as available space.
 const (
 	// reserveStep is the smallest reserve, and how much is added at once.
 	reserveStep = 256 << 10
-	// copiedEntries is how many old entries a transaction may copy: bbolt splits no leaf of four, and
-	// a write changes the first leaf and the last.
+	// copiedEntries is how many old entries a transaction may have to copy. bbolt never splits a leaf of up to four
+	// entries, and a write changes both the first and the last leaf.
 	copiedEntries = 8
-	// maxCopiedBytes bounds the part of the reserve that is for them.
+	// maxCopiedBytes bounds the part of the reserve that is set aside for copiedEntries.
 	maxCopiedBytes = 64 << 20
-	// leftFree is the disk space that the reserve never takes: compaction needs a snapshot first.
+	// leftFree is the disk space that the reserve leaves for a snapshot, without which the log can't be compacted.
 	leftFree = 1 << 20
-	// lowRoom is the room below which compacted entries are deleted all at once.
+	// lowRoom is the free space below which compacted entries are deleted all at once.
 	lowRoom = 16 << 20
 )
 
@@ -39,12 +39,12 @@ func (s *Store) Room() int64 {
 	}
 	inFile := int64(s.db.Stats().FreeAlloc) + s.reserved - s.used - s.wantedReserve()
 	if inFile > 0 && free/2 < lowRoom && vfs.WhyCopied(s.f) != "" {
-		inFile = 0 // to write there takes new space, too
+		inFile = 0 // on a copy-on-write file system, overwriting free pages needs new space too
 	}
 	return max(free/2+inFile/2, 0)
 }
 
-// diskFree returns math.MaxInt64 if the file system does not tell.
+// diskFree returns the free disk space, or math.MaxInt64 if it is unknown.
 func (s *Store) diskFree() int64 {
 	free, err := s.files.Free(filepath.Dir(s.f.Name()))
 	if err != nil {
@@ -53,12 +53,13 @@ func (s *Store) diskFree() int64 {
 	return free
 }
 
-// wantedReserve includes two copies of the list of free pages, which has 8 bytes for each 4 KiB.
+// wantedReserve returns the target size of the reserve. It includes two copies of bbolt's freelist, which takes 8
+// bytes for each page of 4 KiB.
 func (s *Store) wantedReserve() int64 {
 	return reserveStep + min(copiedEntries*s.largest.Load(), maxCopiedBytes) + s.used/256
 }
 
-// noteFrame raises s.largest. It may be called concurrently.
+// noteFrame raises s.largest to bytes, if that is larger. It may be called concurrently.
 func (s *Store) noteFrame(bytes int) {
 	for was := s.largest.Load(); was < int64(bytes); was = s.largest.Load() {
 		s.largest.CompareAndSwap(was, int64(bytes))
@@ -83,8 +84,8 @@ func (s *Store) refill() error {
 	return err
 }
 
-// deletions returns how many compacted entries a write may delete. On a full disk no later writes
-// would come to delete the rest.
+// deletions returns how many compacted entries a write may delete. There is no limit on a nearly full disk, where no
+// later write may succeed to delete the rest.
 func (s *Store) deletions() int {
 	if s.full || s.Room() < lowRoom {
 		return math.MaxInt
@@ -92,7 +93,7 @@ func (s *Store) deletions() int {
 	return deleteAtOnce
 }
 
-// Compact implements [logmanager.BoundedStore]. If it fails for good, so does the next Write.
+// Compact implements [logmanager.BoundedStore]. If it fails permanently, the next Write returns the error.
 func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 	due := false
 	err := s.view("compact", func(tx *bbolt.Tx) error {
@@ -101,12 +102,12 @@ func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 		return err
 	})
 	if err == nil && due {
-		_ = s.commit([]logmanager.Write{{Group: group, Compact: to}}) // see s.failed
+		_ = s.commit([]logmanager.Write{{Group: group, Compact: to}}) // commit keeps a permanent error in s.failed
 	}
 }
 
-// compactWithin carries out the compactions of a batch that found no space. It stops at a write
-// that removes entries: from there on an index may mean another entry than the one in the file.
+// compactWithin executes the compactions of a batch that failed for lack of space. It stops at the first reset or
+// truncation, after which an index in the batch may refer to a different entry than in the file.
 func (s *Store) compactWithin(batch []logmanager.Write) {
 	for _, w := range batch {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {
@@ -116,8 +117,8 @@ func (s *Store) compactWithin(batch []logmanager.Write) {
 	}
 }
 
-// repeatable reports whether a transaction failed because a page found no space. bbolt has rolled
-// it back then. A sync that fails for the same reason is final.
+// repeatable reports whether a transaction failed because there was no space to write a page. bbolt has rolled such a
+// transaction back, so it can be retried. A sync that fails for lack of space can't be retried.
 func repeatable(err error) bool {
 	var op *fs.PathError
 	return errors.As(err, &op) && op.Op == "write" && vfs.IsFull(err)
