@@ -19,8 +19,8 @@ const (
 	exportTail    = 12 // bytes: exportEnd, the manifest's checksum
 )
 
-// Export writes a whole snapshot: head, manifest, the content of all files, and an end mark.
-// Without the mark a truncated stream could look complete.
+// Export writes a whole snapshot: a header, the manifest, the content of all files, and a trailer. Without the
+// trailer, a truncated stream could look complete.
 func (f *Files) Export(w io.Writer, last raft.LogID) error {
 	snap, err := f.use(last)
 	if err != nil {
@@ -51,12 +51,12 @@ func (f *Files) Export(w io.Writer, last raft.LogID) error {
 	return nil
 }
 
-// exportHead returns what comes before the content of the files.
+// exportHead returns the header and the manifest, which precede the files' content in an export.
 func (m *manifest) exportHead() []byte {
 	return append(binary.LittleEndian.AppendUint32([]byte(exportMagic), exportVersion), m.raw...)
 }
 
-// exportEnd returns what comes after it.
+// exportEnd returns the trailer of an export.
 func (m *manifest) exportEnd() []byte {
 	return binary.LittleEndian.AppendUint32([]byte(exportEnd), m.sum)
 }

@@ -11,12 +11,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// servedFor is how long a snapshot is kept after one of its chunks was requested: until then the
-// requester may want more.
+// servedFor is how long a snapshot is kept after one of its chunks was requested, because the requester may ask for
+// more.
 const servedFor = time.Minute
 
-// Collect removes the snapshots that are no longer needed. What it can't remove because of an error
-// is removed by a later call.
+// Collect removes the snapshots that are no longer needed. If a removal fails, a later call retries it.
 func (f *Files) Collect(now time.Duration) error { return f.collect(now, func(*published) {}) }
 
 // collect calls before with each snapshot that it is about to remove.
@@ -24,7 +23,7 @@ func (f *Files) collect(now time.Duration, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
 	err := f.removeOld()
-	for _, snap := range f.unlistSurplus(now) { // one that can't be removed must not keep the others
+	for _, snap := range f.unlistSurplus(now) { // a failed removal must not prevent the others
 		before(snap)
 		err = errors.Join(err, f.discard([]*published{snap}, snap.name))
 	}
@@ -42,8 +41,8 @@ func (f *Files) removeOld() error {
 	return err
 }
 
-// unlistSurplus removes from f.published what is older than the newest Keep sound snapshots and not
-// in use, and returns it.
+// unlistSurplus removes from f.published, and returns, the snapshots that are older than the newest Keep intact
+// snapshots and are not in use.
 func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,8 +62,8 @@ func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	return surplus
 }
 
-// discard removes the directory of a snapshot. The caller has unlisted it, maybe with others. After
-// an error those that still have their directories are listed again.
+// discard removes the snapshot directory called name. The caller has already taken the snapshots in unlisted out of
+// f.published. After an error, discard puts back those whose directories still exist.
 func (f *Files) discard(unlisted []*published, name string) error {
 	err := f.remove(name)
 	if err != nil {
@@ -76,8 +75,8 @@ func (f *Files) discard(unlisted []*published, name string) error {
 	return err
 }
 
-// remove removes the directory of a snapshot. It first renames it, durably, so that a directory
-// with the name of a snapshot has all its files at any time.
+// remove removes the directory of a snapshot. It first renames the directory durably, so that a crash never leaves an
+// incomplete directory under a snapshot's name.
 func (f *Files) remove(name string) error {
 	from, to := path.Join(f.dir, name), path.Join(f.dir, oldPrefix+name)
 	if err := f.files.Rename(from, to); err != nil {
@@ -89,8 +88,7 @@ func (f *Files) remove(name string) error {
 	return failed("remove "+from, f.removeTree(to))
 }
 
-// collectInstalls removes abandoned installs of snapshots that are not newer than the newest one
-// here.
+// collectInstalls removes the abandoned installations of snapshots that are no newer than the newest local snapshot.
 func (f *Files) collectInstalls() error {
 	newest, ok := f.Newest()
 	f.mu.Lock()

@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// pieceBytes is how much of a large file is sent to the disk at a time. The log's syncs may have to
-// wait for it. Chunks consist of whole pieces.
+// pieceBytes is how much of a large file is written to the disk at a time. It is small because a sync of the log may
+// have to wait for one piece. It divides chunkBytes.
 const pieceBytes = 256 << 10
 
 // digest computes the checksums of a file from its content, which is added in order.
@@ -25,7 +25,7 @@ type digest struct {
 	size   int64
 	crc    hash.Hash32
 	sha    hash.Hash
-	chunk  hash.Hash32 // of the last chunk, as far as it was added
+	chunk  hash.Hash32 // the checksum of the current chunk so far
 	chunks []byte
 }
 
@@ -33,7 +33,7 @@ func newDigest() *digest {
 	return &digest{crc: raft.NewChecksum(), sha: sha256.New(), chunk: raft.NewChecksum()}
 }
 
-// add adds the next part, which may not go beyond the end of a chunk.
+// add adds the next part of the content. The part must not cross a chunk boundary.
 func (d *digest) add(p []byte) {
 	if d.size%chunkBytes == 0 {
 		d.chunk.Reset()
@@ -70,14 +70,14 @@ func newChunkWriter(files vfs.FS, name string) (*chunkWriter, error) {
 	return &chunkWriter{file: file, sum: newDigest()}, nil
 }
 
-// add appends a chunk, or a piece of one. Only the last of the file may be short.
+// add appends a chunk, or a piece of a chunk. Only the last one in the file may be short.
 func (o *chunkWriter) add(chunk []byte) error {
 	return writeChunk(o.file, chunk, o.sum.size, o.sum)
 }
 
-// writeChunk writes a chunk, and adds it to sum unless that is nil. The disk writes a piece while
-// its checksums are computed. If all were left to the sync at the end, the log would have to wait
-// long for its next one.
+// writeChunk writes a chunk at offset at, and adds it to sum unless sum is nil. It starts the writeback of each piece
+// before computing the piece's checksums, so that the two overlap. Leaving all writeback to the final sync would
+// stall the log's syncs for a long time.
 func writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
 	for piece := range slices.Chunk(chunk, pieceBytes) {
 		if _, err := file.WriteAt(piece, at); err != nil {
@@ -94,7 +94,7 @@ func writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
 	return nil
 }
 
-// writeBack starts to write a piece to the disk. A small one can wait for the sync at the end.
+// writeBack starts to write a piece to the disk. A short piece is left to the final sync.
 func writeBack(file vfs.File, piece []byte, at int64) error {
 	if len(piece) < pieceBytes {
 		return nil
@@ -147,10 +147,10 @@ func (f *Files) mustCopy() bool {
 
 // stopLinking makes the store copy all files from now on, because the sync of a linked one failed.
 //
-// The state machine will add the same file to the next snapshot. If it were linked again, its next
-// sync would succeed although the kernel may have dropped the data that the failed one did not
-// write. A copy has its own pages. A file in the store's directory tells the next process. It need
-// not be synced: a power loss that takes it also empties the page cache.
+// The state machine will add the same file to the next snapshot. If the file were linked again, its next sync would
+// succeed, although the kernel may have dropped the data that the failed sync did not write. A copy has its own
+// pages. A marker file in the store's directory preserves the decision across restarts. The marker need not be
+// synced, because a power loss also empties the page cache.
 func (f *Files) stopLinking(cause error) error {
 	f.mu.Lock()
 	f.copyAll = true
@@ -180,7 +180,7 @@ func writeFile(files vfs.FS, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// failed wraps an error, if there is one, with what could not be done. A full disk also wraps
+// failed adds the failed operation to err, and returns nil if err is nil. If the disk is full, the result also wraps
 // [raft.ErrDiskFull].
 func failed(what string, err error) error {
 	switch {
@@ -195,8 +195,8 @@ func failed(what string, err error) error {
 // readAttempts is how often a failing read is tried before the bytes count as damaged.
 const readAttempts = 3
 
-// readAt fills p from a file. A disk that has lost a sector fails every read of it: that is damage.
-// An error that does not repeat is not.
+// readAt fills p from a file, and retries after an error. It reports a persistent error as corruption, because a disk
+// that has lost a sector fails every read of that sector.
 func readAt(file vfs.File, path string, p []byte, offset int64) error {
 	var err error
 	for range readAttempts {

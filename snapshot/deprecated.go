@@ -29,21 +29,21 @@ type Reception interface {
 	Lost(request []byte)
 	// Err returns why the reception has failed, or nil.
 	Err() error
-	// Bytes returns how much of the content is here.
+	// Bytes returns how much of the content is stored locally.
 	Bytes() int64
 	// Total returns the size of the content.
 	Total() int64
-	// Done reports whether all content is here.
+	// Done reports whether all content is stored locally.
 	Done() bool
 	// Commit publishes the snapshot once it is Done.
 	Commit() (raft.SnapshotMeta, error)
-	// Close ends the reception, and keeps what has arrived for the next one.
+	// Close ends the reception, and keeps the received chunks for the next attempt.
 	Close() error
-	// Abandon ends the reception, and discards what has arrived.
+	// Abandon ends the reception, and discards the received chunks.
 	Abandon() error
 }
 
-// Receive begins to install a snapshot of another member, or continues with it.
+// Receive starts or resumes the installation of another member's snapshot.
 //
 // Deprecated: Use [Files.Install].
 func (f *Files) Receive(meta raft.SnapshotMeta) (Reception, error) {

@@ -2,8 +2,7 @@
 // are too far behind for the log. Most programs need only [Policy], which says when snapshots are
 // taken and how many are kept, and [VerifyExport], which checks a backup.
 //
-// To keep snapshots elsewhere than in the member's directory, implement [Store]; [OpenDir] opens
-// the default one.
+// To keep snapshots outside the member's data directory, implement [Store]. [OpenDir] opens the default store.
 //
 // docs/internals/FORMAT.md describes the files, and the requests and replies of an install.
 package snapshot

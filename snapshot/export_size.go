@@ -2,8 +2,8 @@ package snapshot
 
 import "io"
 
-// SizeOfExport returns how many bytes an exported snapshot has, for an archive or an upload that
-// needs to know beforehand. It reads no more than the beginning.
+// SizeOfExport returns the size in bytes of the exported snapshot in r, for an archive or an upload that needs the
+// size in advance. It reads only the header and the manifest.
 func SizeOfExport(r io.Reader) (int64, error) {
 	m, err := readExportHead(r)
 	if err != nil {

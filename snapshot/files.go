@@ -18,46 +18,47 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Options say whose snapshots a store keeps, and how many.
+// Options identify the owner of a store's snapshots, and set how many are kept.
 type Options struct {
 	Cluster string       // may be empty
-	Group   raft.GroupID // snapshots of another cluster or group are refused
+	Group   raft.GroupID // snapshots of another cluster or group are rejected
 	Peer    raft.PeerID  // this member; recorded in the snapshots that it takes
 	Keep    int          // how many snapshots Collect keeps, default 2
-	Logger  *slog.Logger // default: none
+	Logger  *slog.Logger // by default, nothing is logged
 }
 
 // Files is the default [Store]: a directory for each snapshot, in a directory that belongs to one
 // group.
 type Files struct {
 	files    vfs.FS
-	sources  vfs.FS // has the files that a state machine adds
+	sources  vfs.FS // the file system of the files that a state machine adds
 	dir      string
 	o        Options
 	lock     io.Closer
-	problems []error // found by Open
+	problems []error // the corruption that Open found
 
-	// changes is held while snapshots are published or removed, and while an install begins. Where
-	// both are needed it is locked before mu.
+	// changes is held while snapshots are published or removed, and while an installation begins. It is locked before
+	// mu.
 	changes    sync.Mutex
-	mu         sync.Mutex   // guards what follows; never held during I/O
+	mu         sync.Mutex   // guards the following fields; never held during I/O
 	published  []*published // newest first
 	writing    bool         // a writer is open
 	installing bool         // an installation is open
-	staged     int          // backups staged so far; names their directories
+	staged     int          // counts the staged backups, to name their directories
 	copyAll    bool         // files are copied, never linked; see stopLinking
 }
 
 // published is a complete snapshot on disk.
 type published struct {
 	last     raft.LogID
-	name     string    // of its directory
-	manifest *manifest // nil: unreadable when the store was opened
+	name     string    // the name of the snapshot's directory
+	manifest *manifest // nil if the manifest was unreadable when the store was opened
 	damaged  bool
-	users    int           // readers, exports and the like; it is not removed while there are any
-	servedAt time.Duration // when a chunk was last requested; negative: never
+	users    int           // the number of readers, exports and so on, which prevent removal
+	servedAt time.Duration // when a chunk was last requested, or negative if never
 
-	// A staged backup has all its files in one: path, in which file i begins at starts[i].
+	// path and starts are set only for a staged backup, which stores all its files in the single file at path. File i
+	// begins at offset starts[i].
 	path   string
 	starts []int64
 }
@@ -66,8 +67,8 @@ type published struct {
 // Damaged snapshots stay where they are and are not used; see [Files.Problems].
 func OpenDir(dir string, o Options) (*Files, error) { return Open(vfs.OS(), dir, o) }
 
-// FS is the file system that a store works on. [OpenDir] uses the operating system's; tests of this
-// module pass [Open] one in memory, which loses power and fails on demand.
+// FS is the file system that a store uses. [OpenDir] uses the operating system's. Tests of this module pass [Open] an
+// in-memory file system that simulates power loss and I/O errors.
 type FS = vfs.FS
 
 // Open is [OpenDir] on any file system.
@@ -101,8 +102,8 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 
 // scan finds the published snapshots, and removes what an earlier process left unfinished.
 func (f *Files) scan() error {
-	// A snapshot may have got its name just before the process was killed. It must be durable before
-	// anybody relies on it.
+	// The previous process may have been killed just after it renamed a snapshot into place. Make that rename durable
+	// before the member relies on the snapshot.
 	if err := f.files.SyncDir(f.dir); err != nil {
 		return failed("sync "+f.dir, err)
 	}
@@ -147,7 +148,7 @@ func (f *Files) scan() error {
 func newestFirst(a, b *published) int {
 	switch {
 	case a.last == b.last:
-		return strings.Compare(b.name, a.name) // one with the state before a mark
+		return strings.Compare(b.name, a.name) // a full snapshot sorts before a mark, which has no state
 	case a.last.Index > b.last.Index || a.last.Index == b.last.Index && b.last.Less(a.last):
 		return -1
 	}
@@ -232,8 +233,8 @@ func (f *Files) damage(snap *published, err error) {
 	}
 }
 
-// checked returns err, which came from reading snap. If it says that snap is damaged, snap is
-// marked so.
+// noteDamage marks snap as damaged if err, which came from reading snap, reports corruption or a missing file. It
+// returns err.
 func (f *Files) noteDamage(snap *published, err error) error {
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
 		f.damage(snap, err)
@@ -241,7 +242,7 @@ func (f *Files) noteDamage(snap *published, err error) error {
 	return err
 }
 
-// find returns the sound snapshot up to last; nil: there is none. The caller holds mu.
+// find returns the intact snapshot whose last entry is last, or nil. The caller holds f.mu.
 func (f *Files) find(last raft.LogID) *published {
 	for _, snap := range f.published {
 		if snap.last == last && !snap.damaged {
@@ -251,8 +252,8 @@ func (f *Files) find(last raft.LogID) *published {
 	return nil
 }
 
-// supersedes returns a sound snapshot that makes the one that m describes superfluous, or nil. The
-// caller releases it. A mark does not have the state, so another snapshot may follow it.
+// supersedes returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The caller must
+// release the result. A mark, which is a snapshot without the state, does not supersede a full snapshot.
 func (f *Files) supersedes(m *manifest) *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -264,7 +265,7 @@ func (f *Files) supersedes(m *manifest) *published {
 	return snap
 }
 
-// use returns a snapshot, which is not removed until release.
+// use returns the snapshot whose last entry is last, and prevents its removal until release is called.
 func (f *Files) use(last raft.LogID) (*published, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -284,7 +285,7 @@ func (f *Files) release(snap *published) {
 	snap.users--
 }
 
-// Newest describes the newest sound snapshot.
+// Newest describes the newest intact snapshot.
 func (f *Files) Newest() (raft.SnapshotMeta, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -296,7 +297,7 @@ func (f *Files) Newest() (raft.SnapshotMeta, bool) {
 	return raft.SnapshotMeta{}, false
 }
 
-// All describes all sound snapshots, newest first.
+// All describes all intact snapshots, newest first.
 func (f *Files) All() (all []raft.SnapshotMeta) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -308,7 +309,7 @@ func (f *Files) All() (all []raft.SnapshotMeta) {
 	return all
 }
 
-// Verify reads all of a snapshot.
+// Verify reads a whole snapshot, and checks its checksums.
 func (f *Files) Verify(last raft.LogID) error {
 	snap, err := f.use(last)
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// freeBytes is how much of a large file is freed at a time. The file system may tell the disk to
-	// discard it, and the log's syncs wait for that.
+	// freeBytes is how much of a large file is freed at a time. The file system may discard (trim) the freed blocks,
+	// which blocks the log's syncs.
 	freeBytes = 1 << 20
 	// largeBytes is the size above which a file is freed in steps, and how much is freed between two
 	// syncs.
 	largeBytes = 8 << 20
-	// maxFreeing bounds the descriptors for such files. Further ones are freed at once.
+	// maxFreeing limits how many large files are kept open to be freed in steps. Further files are freed at once.
 	maxFreeing = 64
 )
 
-// CollectPaced is [Files.Collect], but frees the space of large streams in steps, on Linux. It
-// calls freed after each step, which may wait. If that returns false, the rest is freed at once.
+// CollectPaced is like [Files.Collect], but on Linux it frees the space of large snapshots in steps. After each step
+// it calls freed, which may block. If freed returns false, the rest is freed at once.
 func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) error {
 	var large []vfs.Orphanable
 	err := f.collect(now, func(snap *published) { large = f.openLarge(large, snap) })
@@ -28,20 +28,21 @@ func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) erro
 		if paced && file.Orphaned() {
 			paced = vfs.Shorten(file, freeBytes, largeBytes, func() bool { return freed(freeBytes) })
 		}
-		_ = file.Close() // frees the rest; nobody needs the content
+		_ = file.Close() // frees the remaining space; the content is no longer needed
 	}
 	return err
 }
 
-// openLarge appends the stream of a snapshot to a list, if it is large. While it is open, removing
-// it frees nothing. Files with a name are never shortened, because they may be the application's.
+// openLarge opens the snapshot's stream if it is large, and appends it to list. The open handle keeps the file's
+// removal from freeing its space at once. Files added with AddFile are never truncated, because they may be hard
+// links to the application's files.
 func (f *Files) openLarge(list []vfs.Orphanable, snap *published) []vfs.Orphanable {
 	if snap.manifest == nil || snap.manifest.files[0].Size <= largeBytes || len(list) >= maxFreeing {
 		return list
 	}
 	file, err := f.files.Open(path.Join(f.dir, snap.name, contentName(0)))
 	if err != nil {
-		return list // it may be read-only
+		return list // the file may be read-only
 	}
 	if o, ok := file.(vfs.Orphanable); ok {
 		return append(list, o)

@@ -11,45 +11,46 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxBadReplies is how many invalid replies fail an installation: its source is broken then.
+// maxBadReplies is the number of invalid replies after which the source is considered broken, and the installation
+// fails.
 const maxBadReplies = 8
 
-// installation is the [Installation] of a [Files]. It requests the manifest first, chunk by chunk,
-// and then the chunks of the files that are not here yet, in order.
+// installation is the [Installation] of a [Files]. It requests the manifest first, chunk by chunk, and then the
+// missing chunks of the files, in order.
 type installation struct {
 	store     *Files
 	meta      raft.SnapshotMeta
 	published bool
 
 	manifestBytes []byte // received so far
-	manifestSize  int64  // 0: unknown
+	manifestSize  int64  // 0 until the first reply arrives
 	manifest      *manifest
 
 	dir        string
 	files      []*partialFile
-	incomplete int          // files
-	bytes      atomic.Int64 // of the content, here
+	incomplete int          // the number of files with missing chunks
+	bytes      atomic.Int64 // how much of the content is stored locally
 
 	inFlight   map[chunkID]bool // requested and not answered
 	retries    []chunkID        // to be requested again
-	file       int              // where to look for the next missing chunk
+	file       int              // file and chunk are where the search for the next missing chunk resumes
 	chunk      int
 	badReplies int
 
 	err error
-	// diskFailed: a write or sync has failed. What is on disk can't be trusted, because data that a
-	// failed sync did not write may still be readable from the page cache. If the disk is full, it is
-	// not worth its space either.
+	// diskFailed is true if a write or sync has failed. Close then removes the received chunks: they can't be
+	// trusted, because data that a failed sync did not write may still be readable from the page cache. On a full
+	// disk, removing them also frees space.
 	diskFailed bool
 	closed     bool
 }
 
-// Install begins to install a snapshot of another member, or continues with it.
+// Install starts or resumes the installation of another member's snapshot.
 func (f *Files) Install(meta raft.SnapshotMeta) (Installation, error) {
 	if meta.Last.Index == 0 {
 		return nil, fmt.Errorf("snapshot: can't install a snapshot that covers no entries")
 	}
-	f.changes.Lock() // Collect removes the directories of installs while none is open
+	f.changes.Lock() // keeps Collect from removing the directory that this installation resumes
 	defer f.changes.Unlock()
 	if err := f.begin(&f.installing, "installed"); err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func (in *installation) HandleReply(request, encoded []byte) error {
 		return err
 	}
 	if in.err != nil || in.closed || !in.inFlight[id] {
-		return in.err // a duplicate, or too late
+		return in.err // a duplicate or late reply
 	}
 	r, err := decodeReply(encoded)
 	switch {
@@ -168,7 +169,7 @@ func (in *installation) failDisk(err error) error {
 	return in.fail(err)
 }
 
-// addManifest adds a chunk of the manifest. With the last one it prepares the files.
+// addManifest adds a chunk of the manifest. After the last chunk, it prepares the snapshot's files.
 func (in *installation) addManifest(id chunkID, r *reply) error {
 	left := r.total - int64(len(in.manifestBytes))
 	if r.total > maxManifest || in.manifestSize > 0 && r.total != in.manifestSize || left <= 0 ||
@@ -202,8 +203,8 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 	return nil
 }
 
-// checkMeta rejects a manifest that does not describe the snapshot that the leader has named. The
-// source had to replace that one, so the leader must name what there is now.
+// checkMeta rejects a manifest that does not match the snapshot that the leader announced. A mismatch means that the
+// source has replaced that snapshot, so the leader must announce the current one.
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
 	named := in.meta.Configuration
@@ -268,7 +269,7 @@ func (in *installation) Close() error {
 		return err
 	}
 	removed := in.store.removeTree(in.dir)
-	if errors.Is(removed, fs.ErrNotExist) { // publishing failed at its last step
+	if errors.Is(removed, fs.ErrNotExist) { // publish renamed the directory, and then failed to sync
 		return err
 	}
 	return errors.Join(err, failed("remove "+in.dir, removed))

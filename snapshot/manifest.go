@@ -20,12 +20,13 @@ const (
 	manifestHead    = 16 // bytes before the msgpack map
 	// maxManifest bounds the encoded form: enough for 3 TiB in one file, or for 100,000 files.
 	maxManifest = 16 << 20
-	// maxNumber is above all terms and indexes, as on the wire, so that adding to one can't overflow.
+	// maxNumber is an upper bound on terms and indexes, as in the wire format, so that arithmetic on them can't
+	// overflow.
 	maxNumber = 1 << 62
-	// minFileBytes is less than any file takes in the encoded form. A manifest that claims to list
-	// more files than fit is rejected before memory is allocated for them.
+	// minFileBytes is a lower bound on the size of a file's entry in an encoded manifest. It is used to reject an
+	// impossible number of files before memory is allocated for them.
 	minFileBytes = 40
-	// maxConfiguration bounds the encoded configuration, as in the message that names a snapshot.
+	// maxConfiguration bounds the encoded configuration, as in the message that announces a snapshot.
 	maxConfiguration = 64 << 10
 )
 
@@ -34,16 +35,16 @@ const (
 type manifest struct {
 	cluster       string
 	group         raft.GroupID
-	peer          raft.PeerID // that took the snapshot
+	peer          raft.PeerID // the member that took the snapshot
 	last          raft.LogID
 	configuration raft.Configuration
 	time          time.Time
-	state         raft.Index // see [raft.SnapshotMeta]
-	mark          bool       // likewise
-	files         []fileInfo // the first one is the stream
+	state         raft.Index // see [raft.SnapshotMeta].State
+	mark          bool       // see [raft.SnapshotMeta].Mark
+	files         []fileInfo // files[0] is the stream that the state machine wrote
 
 	raw []byte // the encoded form
-	sum uint32 // its checksum
+	sum uint32 // the checksum of raw
 }
 
 // fileInfo describes one file of a snapshot.
@@ -61,7 +62,7 @@ func (f *fileInfo) chunks() int { return int((f.Size + chunkBytes - 1) / chunkBy
 // chunkSize returns the size of chunk i.
 func (f *fileInfo) chunkSize(i int) int { return int(min(chunkBytes, f.Size-int64(i)*chunkBytes)) }
 
-// sound reports whether p is the content of chunk i.
+// sound reports whether p has the size and the checksum of chunk i.
 func (f *fileInfo) sound(i int, p []byte) bool {
 	return len(p) == f.chunkSize(i) && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])
 }
@@ -77,7 +78,7 @@ type wireManifest[F []fileInfo | codec.Raw] struct {
 	Configuration      []byte `codec:"configuration"`
 	ConfigurationIndex uint64 `codec:"configuration_index"`
 	Time               uint64 `codec:"time,omitempty"`  // see [raft.EncodeTime]
-	State              uint64 `codec:"state,omitempty"` // 0: the same as Index
+	State              uint64 `codec:"state,omitempty"` // 0 if equal to Index
 	Mark               bool   `codec:"mark,omitempty"`
 	ChunkBytes         uint32 `codec:"chunk_bytes"`
 	Files              F      `codec:"files"`
@@ -89,7 +90,7 @@ func msgpack() *codec.MsgpackHandle {
 	return h
 }
 
-// meta returns the manifest as the rest of the module sees it. It shares no memory with m.
+// meta returns the snapshot's metadata, which shares no memory with m.
 func (m *manifest) meta() raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Last: m.last, Configuration: m.configuration.Clone(), Time: m.time,
 		State: m.state, Mark: m.mark}
@@ -143,13 +144,14 @@ func manifestSize(head []byte) (int, error) {
 	return manifestHead + int(n) + 4, nil
 }
 
-// decodeManifest decodes what encode returned, and keeps raw. Errors wrap raft.ErrCorrupt or
+// decodeManifest decodes and validates an encoded manifest. The result retains raw. Errors wrap raft.ErrCorrupt or
 // raft.ErrFormat.
 func decodeManifest(raw []byte) (*manifest, error) {
 	if len(raw) < manifestHead+4 {
 		return nil, fmt.Errorf("%w: a manifest of %d bytes", raft.ErrCorrupt, len(raw))
 	}
-	// Every version ends with the checksum, so that damage is not taken for a newer version.
+	// Verify the checksum first, so that corruption is not mistaken for a newer version. Every version ends with the
+	// checksum.
 	end := len(raw) - 4
 	sum := binary.LittleEndian.Uint32(raw[end:])
 	if got := raft.Checksum(raw[:end]); got != sum {
@@ -204,7 +206,7 @@ func (m *manifest) fill(w *wireManifest[codec.Raw]) (err error) {
 	return m.validate(w.ChunkBytes)
 }
 
-// listLength returns the number of elements in a msgpack list; MaxInt if raw is not a list.
+// listLength returns the number of elements in a msgpack list, or math.MaxInt if raw is not a list.
 func listLength(raw []byte) int {
 	switch {
 	case len(raw) > 0 && raw[0]>>4 == 9:

@@ -12,9 +12,9 @@ import (
 
 const maxNameBytes = 255
 
-// validName returns an error if a name must not be that of a file in a snapshot; see
-// [Writer].AddFile. The store never uses it as a path, but a state machine may, and the snapshot
-// may come from another member. Names that only some systems reject, such as con, are allowed.
+// validName returns an error if name is not allowed for a file in a snapshot; see [Writer].AddFile. The store never
+// uses the name as a path, but a state machine may, and the snapshot may come from another member. Names that only
+// some systems reject, such as con, are allowed.
 func validName(name string) error {
 	switch {
 	case len(name) > maxNameBytes:
@@ -33,22 +33,22 @@ func validName(name string) error {
 	return nil
 }
 
-// Names in the store's directory. The prefixes are those of directories, one for each snapshot.
+// These are the names in the store's directory. Each prefix begins the name of a subdirectory with one snapshot.
 const (
 	publishedPrefix = "snap-"
 	markPrefix      = "mark-" // a snapshot without the state, see [raft.SnapshotMeta]
 	newPrefix       = "new-"  // being written or staged; removed when the store is opened
-	oldPrefix       = "old-"  // being removed; likewise
+	oldPrefix       = "old-"  // being removed; the removal resumes when the store is opened
 	installPrefix   = "recv-" // being installed
-	asidePrefix     = "left-" // only files of other programs are left; see Files.removeTree
+	asidePrefix     = "left-" // contains only files of other programs; see Files.removeTree
 	lockName        = "LOCK"
-	copyAllName     = "COPY" // exists: files are copied, never linked; see Files.stopLinking
+	copyAllName     = "COPY" // if this file exists, files are copied, never linked; see Files.stopLinking
 	manifestName    = "manifest"
-	copyName        = "copy" // of a file being installed; see partialFile.rewrite
+	copyName        = "copy" // a temporary copy of a file being installed; see partialFile.rewrite
 )
 
-// The names that the store gives to its directories, and to the files in them. A prefix is not
-// enough: old-copy is somebody else's.
+// These patterns match the names that the store gives to its subdirectories and their files. Matching only a prefix
+// would be unsafe: an operator might create a directory called old-copy.
 var (
 	ownDirectory = regexp.MustCompile(`^(((old-)?(snap|mark)|new)-\d{20}-\d{10,}|` +
 		`recv-\d{20}-\d{10,}-[0-9a-f]{8}|new-staged-\d+)$`)
@@ -57,8 +57,8 @@ var (
 
 func suffix(last raft.LogID) string { return fmt.Sprintf("%020d-%010d", last.Index, last.Term) }
 
-// publishedName differs for a mark, because the state may be needed later, when the mark has the
-// same last entry.
+// publishedName returns the name of a snapshot's directory. A mark (a snapshot without the state) has its own prefix,
+// because a full snapshot with the same last entry may be needed later.
 func publishedName(last raft.LogID, mark bool) string {
 	if mark {
 		return markPrefix + suffix(last)
@@ -66,8 +66,8 @@ func publishedName(last raft.LogID, mark bool) string {
 	return publishedPrefix + suffix(last)
 }
 
-// installName contains the checksum of the manifest, because snapshots that two members took of the
-// same state need not have the same bytes.
+// installName returns the name of an installation's directory. It contains the checksum of the manifest, because two
+// members' snapshots of the same state need not have the same bytes.
 func installName(last raft.LogID, sum uint32) string {
 	return fmt.Sprintf("%s%s-%08x", installPrefix, suffix(last), sum)
 }
@@ -85,8 +85,8 @@ func parseName(prefix, name string) (last raft.LogID, ok bool) {
 	return last, strings.HasPrefix(rest, suffix(last))
 }
 
-// contentName returns the name on disk of file i of a snapshot; file 0 is the stream. It has a
-// number, because no name from another member may become a path here.
+// contentName returns the name on disk of file i of a snapshot; file 0 is the stream. Files are numbered, so that a
+// name sent by another member never becomes a local path.
 func contentName(i int) string {
 	if i == 0 {
 		return "state"

@@ -10,9 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// OwnerOf returns the cluster and the group whose snapshots are in dir, according to the first
-// readable one. It takes no lock and changes nothing. Without a readable one the error wraps
-// [ErrGone].
+// OwnerOf returns the cluster and the group whose snapshots are in dir, according to the first readable manifest. It
+// takes no lock and changes nothing. If no manifest is readable, the error wraps [ErrGone].
 func OwnerOf(dir string) (cluster string, group raft.GroupID, err error) {
 	f := &Files{files: vfs.OS(), dir: dir}
 	names, _, err := f.listOwn()
@@ -26,8 +25,8 @@ func OwnerOf(dir string) (cluster string, group raft.GroupID, err error) {
 	return "", "", errors.Join(fmt.Errorf("%w in %s", ErrGone, dir), err)
 }
 
-// OwnerOfExport returns the cluster and the group that an exported snapshot is from. It reads no
-// more than the beginning.
+// OwnerOfExport returns the cluster and the group that an exported snapshot is from. It reads only the header and the
+// manifest.
 func OwnerOfExport(r io.Reader) (cluster string, group raft.GroupID, err error) {
 	m, err := readExportHead(r)
 	if err != nil {

@@ -15,10 +15,10 @@ type partialFile struct {
 	*fileInfo
 	files   vfs.FS
 	path    string
-	have    []bool // per chunk: it is on disk, and sound
-	missing int    // chunks
+	have    []bool // have[i] is true if chunk i is on disk and intact
+	missing int    // the number of missing chunks
 	sum     *digest
-	file    vfs.File // nil: not open
+	file    vfs.File // nil while the file is closed
 }
 
 func newPartialFile(files vfs.FS, dir string, i int, info *fileInfo) *partialFile {
@@ -26,7 +26,8 @@ func newPartialFile(files vfs.FS, dir string, i int, info *fileInfo) *partialFil
 		have: make([]bool, info.chunks()), missing: info.chunks(), sum: newDigest()}
 }
 
-// write writes a sound chunk. With the last one missing, the file is checked as a whole and synced.
+// write writes chunk i, which the caller has verified. After the last missing chunk, it verifies the whole file and
+// syncs it.
 func (p *partialFile) write(i int, chunk []byte) error {
 	if p.file == nil {
 		file, err := p.files.Open(p.path)
@@ -37,7 +38,7 @@ func (p *partialFile) write(i int, chunk []byte) error {
 	}
 	sum := p.sum
 	if i != len(sum.chunks)/4 {
-		sum = nil // not its turn yet
+		sum = nil // the chunk is out of order, so extendSum adds it later
 	}
 	if err := writeChunk(p.file, chunk, int64(i)*chunkBytes, sum); err != nil {
 		return failed("write "+p.path, err)
@@ -56,8 +57,8 @@ func (p *partialFile) write(i int, chunk []byte) error {
 	return failed("sync "+p.path, errors.Join(p.file.Sync(), p.close()))
 }
 
-// extendSum extends the checksums of the whole file over the chunks that are here without a gap.
-// Those that arrived before their turn are read back.
+// extendSum extends the checksums of the whole file up to the first missing chunk. It reads back the chunks that
+// arrived out of order.
 func (p *partialFile) extendSum() error {
 	in := chunkReader{p.file, p.path, p.fileInfo, 0}
 	var buf []byte
@@ -89,18 +90,18 @@ func (p *partialFile) close() error {
 	return err
 }
 
-// source is an existing file that has some or all of a file's content. The zero source is none.
+// source is an existing file that has some or all of the content to be installed. The zero value means that there is
+// no such file.
 type source struct {
-	path      string // may be that of the partial file itself
-	published bool   // it belongs to a published snapshot
+	path      string // may be the path of the partialFile itself
+	published bool   // the file belongs to a published snapshot
 }
 
-// reuse takes over the sound chunks of from. It calls count with the size of each, and with
-// negative sizes where it has to start over.
+// reuse takes over the intact chunks of from. It calls count with the size of each chunk, and with negative sizes if
+// it has to start over.
 //
-// Chunks that are not in a published snapshot are written again. A sync of theirs may have failed:
-// then the page cache shows data that the disk does not have, and the next sync of the same pages
-// reports success.
+// Chunks that don't come from a published snapshot are written again, because their sync may have failed. The page
+// cache would then show data that the disk does not have, and the next sync of the same pages would report success.
 func (p *partialFile) reuse(from source, count func(bytes int)) error {
 	if from.path == "" {
 		return p.createEmpty()
@@ -122,7 +123,7 @@ func (p *partialFile) reuse(from source, count func(bytes int)) error {
 		written, err = p.rewrite(in, size, count)
 	}
 	if err = errors.Join(err, in.file.Close()); err == nil && written != p.path {
-		err = p.files.Rename(written, p.path) // only now: in may be the file that this replaces
+		err = p.files.Rename(written, p.path) // rename only after closing in, which may be the file that is replaced
 	}
 	if err != nil {
 		return failed("reuse "+from.path, err)
@@ -144,16 +145,15 @@ func (p *partialFile) createEmpty() error {
 	return failed("create "+p.path, errors.Join(err, file.Close()))
 }
 
-// link replaces the file by a hard link to a published one, and reports whether it could.
+// link replaces the file by a hard link to the published file from, and reports whether that succeeded.
 func (p *partialFile) link(from string) bool {
 	err := p.files.Remove(p.path)
 	return (err == nil || errors.Is(err, fs.ErrNotExist)) && p.files.Link(from, p.path) == nil
 }
 
-// rewrite writes the sound chunks of in again. If in is the incomplete file itself, they are
-// written in place, which takes no space. Otherwise they go to a new file, also if in is this file
-// at full size: that may be a hard link to a file of a published snapshot. It returns the path
-// of the file that it wrote.
+// rewrite writes the intact chunks of in again, and returns the path of the file that it wrote. If in is p's own file
+// and is still short, it rewrites them in place, which takes no space. Otherwise it writes a new file. That includes
+// p's own file at full size, which may be a hard link into a published snapshot.
 func (p *partialFile) rewrite(
 	in *chunkReader, size int64, count func(bytes int),
 ) (written string, err error) {
@@ -179,7 +179,7 @@ func (p *partialFile) rewrite(
 	return written, errors.Join(err, out.Close())
 }
 
-// scan finds the sound chunks of in, and writes them to out unless that is nil.
+// scan finds the intact chunks of in, and writes them to out unless out is nil.
 func (p *partialFile) scan(
 	in *chunkReader, size int64, out vfs.File, count func(bytes int),
 ) error {

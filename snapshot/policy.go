@@ -10,40 +10,42 @@ import "time"
 // whose disk is full still takes one, because that frees space in the log. Installing the leader's
 // snapshot is not affected.
 type Policy struct {
-	// Bytes is the size of the entries applied since the last snapshot. By default it is the size of
-	// that snapshot, but at least 64 MiB, so that snapshots write about as much as the log does,
-	// however large the state is. With an fsm.Durable state machine it is always 64 MiB. Negative: no
-	// threshold.
-	Bytes   int64
-	Entries int // applied since the last one; 0: no threshold
+	// Bytes is the size of the entries applied since the last snapshot. By default it is the size of that snapshot,
+	// but at least 64 MiB, so that snapshots write about as much as the log does, however large the state is. With an
+	// fsm.Durable state machine the default is always 64 MiB. A negative value disables this threshold.
+	Bytes int64
+	// Entries is the number of entries applied since the last snapshot. Zero disables this threshold.
+	Entries int
 	// Every is the time since the last snapshot, if anything was applied. By default it is 10 minutes,
 	// or 4 seconds for each MiB of that snapshot if that is longer, so that a quiet group can be read
 	// and exported without a quorum. If Bytes is negative there is no default.
 	Every time.Duration
 
-	// Keep is how many snapshots are kept; default 2. The log reaches back to the oldest of them, so
-	// that it can be used if a newer one is damaged, unless that takes more than four times
+	// Keep is how many snapshots are kept. The default is 2. The log reaches back to the oldest of them, so that the
+	// member can fall back to it if a newer snapshot is damaged. This part of the log is limited to four times
 	// TrailingBytes, or four times the newest snapshot if that is larger.
 	Keep int
-	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a
-	// follower that is slightly behind needs no snapshot. Default 10,000; negative: none.
+	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a follower that is
+	// slightly behind needs no snapshot. The default is 10,000. A negative value keeps no such entries.
 	TrailingEntries int
-	// TrailingBytes bounds the size of these entries, roughly. Default 64 MiB; negative: no bound.
+	// TrailingBytes roughly bounds the size of the trailing entries. The default is 64 MiB. A negative value removes
+	// the bound.
 	TrailingBytes int64
-	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that
-	// they can continue from the log afterwards. A follower that takes longer must install the next
-	// snapshot, and the leader logs a warning: then raise it or BytesPerSecond. Default 1 GiB, or the
-	// size of the snapshot if that is larger; negative: no bound.
+	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that they can
+	// continue from the log afterwards. A follower that takes longer must install the next snapshot, and the leader
+	// logs a warning: then raise CatchUpBytes or BytesPerSecond. The default is 1 GiB, or the size of the snapshot if
+	// that is larger. A negative value removes the bound.
 	//
-	// In a Host it also bounds the entries that wait for a state machine which does not apply them, or
-	// does not save its snapshot. Beyond it, the member acts as if its disk were full.
+	// In a Host it also bounds the entries that can't be compacted because the state machine does not apply them or
+	// does not save its snapshot. Beyond the bound, the member acts as if its disk were full.
 	CatchUpBytes int64
-	// BytesPerSecond limits how fast snapshots are sent, and how fast they are received, so that an
-	// install does not delay the leader's writes. Default 16 MiB; negative: no limit.
+	// BytesPerSecond limits how fast snapshots are sent and received, so that an installation does not delay the
+	// leader's writes. The default is 16 MiB. A negative value removes the limit.
 	BytesPerSecond int64
 }
 
-// maxThreshold is never reached, and adding a quarter to it does not overflow.
+// maxThreshold caps the thresholds of a Policy. It is too large to be reached, but adding a quarter to it does not
+// overflow.
 const maxThreshold = 1 << 62
 
 // WithDefaults returns p with the defaults in place of zeros. Bytes stays 0 for the default, which

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// publish gives a finished directory, whose files are synced, the name of a snapshot.
+// publish renames a finished directory, whose files are synced, to the snapshot's final name.
 //
 // Invariant: a directory named snap-... has a durable manifest, and all files in the manifest are
 // there and durable. Other snapshots are not touched before this one is durable.
@@ -20,14 +20,14 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	defer f.changes.Unlock()
 	name := publishedName(m.last, m.mark)
 	target := path.Join(f.dir, name)
-	if snap := f.supersedes(m); snap != nil { // published in the meantime, with the same state
+	if snap := f.supersedes(m); snap != nil { // a snapshot of the same state was published in the meantime
 		defer f.release(snap)
 		return snap.manifest.meta(), failed("remove "+dir, f.removeTree(dir))
 	}
 	if err := f.files.SyncDir(dir); err != nil {
 		return raft.SnapshotMeta{}, failed("sync "+dir, err)
 	}
-	if _, err := f.files.List(target); err == nil { // a damaged one has the name
+	if _, err := f.files.List(target); err == nil { // a damaged snapshot occupies the name
 		if err := f.discard(f.unlist(name), name); err != nil {
 			return raft.SnapshotMeta{}, err
 		}
@@ -51,8 +51,7 @@ func (f *Files) list(snaps ...*published) {
 	slices.SortFunc(f.published, newestFirst)
 }
 
-// unlist removes the snapshots with a name, damaged ones included, from f.published and returns
-// them.
+// unlist removes the snapshots with this name, including damaged ones, from f.published, and returns them.
 func (f *Files) unlist(name string) (unlisted []*published) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,8 +75,8 @@ func (f *Files) makeEmpty(name string) (dir string, err error) {
 	return dir, failed("create "+dir, f.files.MkdirAll(dir))
 }
 
-// begin sets the flag that there is a writer, or an installation; end clears it. There is at most
-// one of each.
+// begin sets *active, which is f.writing or f.installing, and fails if it is already set. This allows at most one
+// writer and one installation at a time. Files.end clears the flag.
 func (f *Files) begin(active *bool, what string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -78,9 +78,9 @@ type fileReader struct {
 	store *Files
 	snap  *published
 	in    *chunkReader
-	next  int    // chunk
+	next  int    // the index of the next chunk to read
 	buf   []byte // the current chunk
-	rest  []byte // of buf, not returned yet
+	rest  []byte // the part of buf that Read has not returned yet
 	err   error
 }
 

@@ -10,8 +10,8 @@ import (
 
 // removeTree removes one of the store's directories, with the files in it.
 //
-// Other programs put things there, too: a file server its folders, NFS a file that somebody still
-// has open. If only such things are left, the directory is set aside with them, so that its name is
+// Other programs may add entries that can't be removed, such as a file server's folders, or NFS's placeholder for a
+// file that is still open. If only such entries remain, the directory is renamed instead, so that its name becomes
 // free in any case.
 func (f *Files) removeTree(dir string) error {
 	names, err := f.files.List(dir)
@@ -39,7 +39,7 @@ func (f *Files) removeTree(dir string) error {
 	return f.files.Remove(dir)
 }
 
-// setAside gives a directory a name that the store never touches.
+// setAside renames dir to a name that the store ignores.
 func (f *Files) setAside(dir string, left []string) error {
 	taken, err := f.files.List(f.dir)
 	if err != nil {
@@ -58,7 +58,7 @@ func (f *Files) setAside(dir string, left []string) error {
 	return nil
 }
 
-// listOwn returns the names in the store's directory that the store has made, and the others.
+// listOwn lists the store's directory, and separates the names that the store created from all others.
 func (f *Files) listOwn() (own, others []string, err error) {
 	names, err := f.files.List(f.dir)
 	for _, name := range names {

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RenameExport returns the backup in r as one of another cluster and group. Pass it to node.Import
-// or node.Node.Restore to rename a group, or to copy production to staging. It reads only the
-// beginning at once; what is damaged in r is damaged in the result.
+// RenameExport returns the backup in r, relabelled with another cluster and group. Pass the result to node.Import or
+// node.Node.Restore to rename a group, or to copy production to staging. Only the header and the manifest are read
+// before it returns. Corruption in the rest of r is passed on to the result.
 func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, error) {
 	if err := errors.Join(raft.ValidateCluster(cluster), group.Validate()); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
@@ -23,9 +23,8 @@ func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, e
 	})
 }
 
-// ReconfigureExport returns the backup in r with the configuration that next returns for it. That
-// is how node.Import makes it the first snapshot of another group. It reads r as [RenameExport]
-// does.
+// ReconfigureExport returns the backup in r with its configuration replaced by the result of next. node.Import uses
+// it to make a backup the first snapshot of a new group. It reads r as [RenameExport] does.
 func ReconfigureExport(
 	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
 ) (io.Reader, error) {
@@ -35,7 +34,7 @@ func ReconfigureExport(
 	})
 }
 
-// editExport returns the backup in r with another manifest.
+// editExport returns the backup in r with its manifest changed by edit.
 func editExport(r io.Reader, edit func(*manifest) (changed bool)) (io.Reader, error) {
 	m, err := readExportHead(r)
 	if err != nil {
@@ -51,7 +50,8 @@ func editExport(r io.Reader, edit func(*manifest) (changed bool)) (io.Reader, er
 		endChecker{r, m}, bytes.NewReader(edited.exportEnd()), r), nil
 }
 
-// endChecker is an empty reader that consumes the end of an export, and fails if that is wrong.
+// endChecker is a reader that yields no bytes. It consumes the trailer of an export, and fails if the trailer is
+// invalid.
 type endChecker struct {
 	r io.Reader
 	m *manifest

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// prepare prepares the files of the snapshot: in the directory of an earlier attempt to install it,
-// or in a new one. Content that other snapshots here have is taken from them.
+// prepare sets up the snapshot's files, in the directory of an earlier attempt to install it or in a new directory.
+// It reuses any content that other local snapshots already have.
 func (in *installation) prepare(m *manifest) error {
 	s := in.store
 	s.changes.Lock()
@@ -48,7 +48,8 @@ func (in *installation) prepare(m *manifest) error {
 			return err
 		}
 		if !from.published && from.path != "" && from.path != p.path {
-			// It belongs to an abandoned install, and its space may be needed for the next file.
+			// The source belongs to an abandoned installation. Remove it now, because the next file may need the
+			// space.
 			if err := s.files.Remove(from.path); err != nil {
 				return failed("remove "+from.path, err)
 			}
@@ -74,15 +75,14 @@ func (in *installation) resume() error {
 	return failed("write the manifest", err)
 }
 
-// donor is a directory whose files may have content that is needed.
+// donor is a snapshot directory whose files an installation may reuse.
 type donor struct {
 	dir      string
 	manifest *manifest
-	snap     *published // to be released; nil: the directory is of an abandoned install
+	snap     *published // must be released; nil if dir belongs to an abandoned installation
 }
 
-// donors returns the published snapshots, and then the abandoned installs: all but the one that is
-// called name.
+// donors returns the published snapshots, followed by all abandoned installations except the one called name.
 func (in *installation) donors(name string) (donors []donor, err error) {
 	s := in.store
 	names, _, err := s.listOwn()
@@ -109,7 +109,7 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 type contentID struct {
 	size   int64
 	sha256 string
-	stream bool // a stream is shortened in the end, so it must not be a link to an application's file
+	stream bool // streams are truncated on removal, so they must never be links to an application's file
 }
 
 func (f *fileInfo) contentID() contentID {
@@ -129,9 +129,9 @@ func sourcesOf(donors []donor) map[contentID][]source {
 	return sources
 }
 
-// findSource returns the best source for a file's content: a published snapshot, whose file can be
-// linked; else what an earlier attempt has written of the file itself; else an abandoned install.
-// Whatever they hold is verified.
+// findSource returns the best source for p's content. It prefers a published snapshot, whose file can be linked, then
+// p's own file from an earlier attempt, then an abandoned installation. partialFile.reuse verifies the content of any
+// source.
 func (in *installation) findSource(sources map[contentID][]source, p *partialFile) source {
 	exists := func(name string) bool {
 		file, err := in.store.files.OpenRead(name)
@@ -139,7 +139,7 @@ func (in *installation) findSource(sources map[contentID][]source, p *partialFil
 	}
 	started := exists(p.path)
 	id := p.contentID()
-	for ; len(sources[id]) > 0; sources[id] = sources[id][1:] { // missing ones are dropped
+	for ; len(sources[id]) > 0; sources[id] = sources[id][1:] { // drops the sources that no longer exist
 		s := sources[id][0]
 		if started && !s.published {
 			break

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Serve answers a request for a chunk. It verifies what it reads, so that damage on this disk is
-// found here; a damaged snapshot is no longer offered.
+// Serve answers a request for a chunk. It verifies the chunk before sending it, so that corruption is detected on the
+// member whose disk has it. A damaged snapshot is no longer offered.
 func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 	id, cluster, group, err := decodeRequest(request)
 	if err != nil {
@@ -37,7 +37,7 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 		b := replyBuffer(into, len(part))
 		copy(b[replyHead:], part)
 		return encodeReply(reply{chunkID: id, total: int64(len(raw))}, b), nil
-	case id.kind == manifestChunk || id.sum != snap.manifest.sum: // of another snapshot of this state
+	case id.kind == manifestChunk || id.sum != snap.manifest.sum: // the request is for a different snapshot with the same last entry
 		return encodeReply(gone, replyBuffer(into, 0)), nil
 	}
 	b, err := f.serveChunk(snap, id, into)
@@ -54,7 +54,7 @@ func (f *Files) noteServed(snap *published, now time.Duration) {
 	snap.servedAt = max(snap.servedAt, now)
 }
 
-// replyBuffer returns memory for a reply with n bytes of data: that of into if it is large enough.
+// replyBuffer returns a buffer for a reply with n bytes of data. It reuses into if that is large enough.
 func replyBuffer(into []byte, n int) []byte {
 	if cap(into) < replyHead+n {
 		return make([]byte, replyHead+n)

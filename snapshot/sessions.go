@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// sessionsName is the name of the file with the group's sessions. No state machine can add a file
-	// of that name, and none gets to see it.
+	// sessionsName is the name of the file with the group's client sessions. It is not a valid name for AddFile, and
+	// the file is hidden from the state machine.
 	sessionsName = ":sessions"
-	// maxSessions bounds that file, which is read into memory. The sessions of a group take less.
+	// maxSessions bounds the size of the sessions file, which is read into memory. A group's sessions always take
+	// less.
 	maxSessions = 64 << 20
 )
 

@@ -12,14 +12,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// staged is the [Staged] of a [Files]: the exported stream in one file. The state is read from that
-// file, so that a large backup is on disk once.
+// staged is the [Staged] of a [Files]. It stores the exported snapshot in one file, and reads the state directly from
+// that file, so that a large backup is on disk only once.
 type staged struct {
 	reader // valid after Verify; its snapshot is not in Files.published
 	dir    string
 	file   vfs.File
 	size   int64
-	dirty  int64 // bytes at the end that are not on their way to the disk
+	dirty  int64 // the number of trailing bytes whose writeback has not been started
 }
 
 // Stage begins a staged backup.
@@ -56,8 +56,8 @@ func (s *staged) Write(p []byte) (int, error) {
 
 func (s *staged) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
 
-// Receive appends the whole backup in r, and returns its size. It writes nothing unless the head is
-// that of a backup of this group for which there is room, and no more than the head announces.
+// Receive appends the whole backup in r, and returns its size. It writes nothing unless the manifest belongs to this
+// group and the disk has enough space, and it never writes more than the manifest announces.
 func (s *staged) Receive(r io.Reader) (int64, error) {
 	m, err := readExportHead(r)
 	if err != nil {
@@ -66,7 +66,8 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	if err := s.store.checkOwner(m); err != nil {
 		return 0, err
 	}
-	// Besides this copy there will be the one that arrives in entries. The log may be elsewhere.
+	// A restore stores the backup twice: this copy, and the one assembled from log entries. The log itself is not
+	// counted, because it may be on another disk.
 	size := m.meta().Bytes
 	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
 		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+

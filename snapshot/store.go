@@ -15,8 +15,8 @@ const chunkBytes = 1 << 20
 // MaxReplyBytes bounds the replies of [Store].Serve.
 const MaxReplyBytes = replyHead + chunkBytes
 
-// ErrGone is wrapped by errors about a snapshot that does not exist, or no longer: use the newest
-// one instead.
+// ErrGone is wrapped by errors about a snapshot that does not exist, or no longer exists. Use the newest snapshot
+// instead.
 var ErrGone = errors.New("no such snapshot")
 
 // Store keeps the snapshots of one group. [Files] is the default. Members with different stores can
@@ -26,27 +26,27 @@ var ErrGone = errors.New("no such snapshot")
 // Errors wrap [raft.ErrCorrupt] for damaged data, [raft.ErrDiskFull], or [ErrGone], where that is
 // the cause.
 type Store interface {
-	// Create begins the snapshot that meta describes. Its size and number of files are not known yet.
-	// raft.ErrBusy: another snapshot is being written.
+	// Create begins the snapshot that meta describes, whose size and number of files are not known yet. It fails with
+	// raft.ErrBusy while another snapshot is being written.
 	Create(meta raft.SnapshotMeta) (Writer, error)
-	// Newest describes the newest sound snapshot; false: there is none.
+	// Newest describes the newest intact snapshot. It returns false if there is none.
 	Newest() (raft.SnapshotMeta, bool)
-	// All describes all sound snapshots, newest first. The caller owns the slice.
+	// All describes all intact snapshots, newest first. The caller owns the slice.
 	All() []raft.SnapshotMeta
 	// Open opens a snapshot for reading. It is not removed before the reader is closed.
 	Open(last raft.LogID) (Reader, error)
-	// Verify reads a whole snapshot. If it is damaged, the error says what and where, and the snapshot
-	// no longer counts as sound.
+	// Verify reads a whole snapshot. If the snapshot is damaged, the error describes the damage and its location, and
+	// the snapshot no longer counts as intact.
 	Verify(last raft.LogID) error
-	// Collect removes old snapshots, but the newest ones, those being read, and those requested within
-	// the last minute: now, a monotonic time, is compared with that of Serve. It also removes what is
-	// left of abandoned installs. It is called after each Commit, and from time to time.
+	// Collect removes old snapshots, except the newest ones, those being read, and those served within the last
+	// minute. The argument now is a monotonic time on the same clock as that of Serve. Collect also removes the
+	// remains of abandoned installations. It is called after each Commit, and periodically.
 	Collect(now time.Duration) error
 	// Close closes the store. Writers, readers and installations must be closed before.
 	Close() error
 
-	// Install begins to install a snapshot of another member, or continues where an earlier attempt
-	// stopped, also before a restart. raft.ErrBusy: another installation is open.
+	// Install begins to install another member's snapshot, or resumes an earlier attempt, even one from before a
+	// restart. It fails with raft.ErrBusy while another installation is open.
 	Install(meta raft.SnapshotMeta) (Installation, error)
 	// Serve answers a request of another member's [Installation]. The reply has at most
 	// [MaxReplyBytes]; it uses the memory of into if that is large enough. If the snapshot does not
@@ -71,10 +71,10 @@ type Writer interface {
 	// The name is a relative path with slashes, of at most 255 bytes, without empty parts, "." and
 	// "..", parts that end with a dot or space, backslashes, colons and control characters.
 	AddFile(name, path string) error
-	// AddSessions adds the sessions of the group, up to 64 MiB. It is called at most once. The state
+	// AddSessions adds the group's encoded client sessions, up to 64 MiB. It is called at most once. The state
 	// machine does not see them.
 	AddSessions(b []byte) error
-	// Commit publishes the snapshot, which is then durable. After an error nothing is left of it.
+	// Commit publishes the snapshot durably. After an error, the snapshot is discarded.
 	Commit() (raft.SnapshotMeta, error)
 	// Abort discards the snapshot. After Commit it does nothing.
 	Abort()
@@ -87,54 +87,55 @@ type Reader interface {
 	io.ReadCloser
 	// Meta describes the snapshot.
 	Meta() raft.SnapshotMeta
-	// Files returns the names of its files, sorted. The caller owns the slice.
+	// Files returns the sorted names of the snapshot's files. The caller owns the slice.
 	Files() []string
-	// OpenFile opens one of its files; fs.ErrNotExist. The caller closes it before the reader.
+	// OpenFile opens one of the snapshot's files, or fails with fs.ErrNotExist. The caller must close the file before
+	// the Reader.
 	OpenFile(name string) (io.ReadCloser, error)
-	// Sessions returns what AddSessions has added; empty: nothing.
+	// Sessions returns the bytes that were passed to AddSessions, if any.
 	Sessions() ([]byte, error)
 }
 
-// Installation is a snapshot being installed from another member. It makes requests, which its user
-// carries to that member's [Store].Serve, and takes the replies. Several requests may be in flight,
-// and replies may arrive in any order. Only one goroutine uses it at a time, except for Bytes.
+// Installation is a snapshot being installed from another member. It produces requests. The caller sends them to that
+// member's [Store].Serve, and passes the replies to HandleReply. Several requests may be in flight, and replies may
+// arrive in any order. Only one goroutine uses it at a time, except for Bytes.
 //
-// Chunks that have arrived stay on disk until the snapshot is published, or another one is
-// installed. Files whose content another snapshot here has are not requested.
+// Received chunks stay on disk until the snapshot is published, or another snapshot is installed. Files whose content
+// is already in another local snapshot are not requested.
 type Installation interface {
 	// NextRequest returns the next request, which the caller owns. It returns false if every missing
 	// chunk is in flight, and once the installation is complete or has failed.
 	NextRequest() (request []byte, ok bool)
-	// HandleReply takes the reply to a request, and does not keep it. An invalid reply is an error
-	// (raft.ErrCorrupt), and its request is made again. Too many invalid replies fail the
-	// installation, and so does a source without the snapshot (ErrGone). The last reply of the
-	// manifest takes long, because content that is already here is verified then.
+	// HandleReply processes the reply to a request, and does not retain it. An invalid reply is an error
+	// (raft.ErrCorrupt), and its request is repeated. Too many invalid replies fail the installation, and so does a
+	// source without the snapshot (ErrGone). The reply that completes the manifest can take long to process, because
+	// existing local content is verified then.
 	HandleReply(request, reply []byte) error
-	// Retry reports that a request got no reply: it is made again.
+	// Retry records that a request got no reply, so that NextRequest returns it again.
 	Retry(request []byte)
 	// Err returns why the installation has failed, or nil.
 	Err() error
-	// Bytes returns how much of the content is here. It may be called at any time, and rises also
-	// while HandleReply verifies what is already here.
+	// Bytes returns how much of the content is stored locally. It may be called at any time, and also increases while
+	// HandleReply verifies existing content.
 	Bytes() int64
-	// Done reports whether all content is here.
+	// Done reports whether all content is stored locally.
 	Done() bool
 	// Commit publishes the snapshot once it is Done. It is then durable. An error fails the
 	// installation.
 	Commit() (raft.SnapshotMeta, error)
-	// Close ends the installation. A later one continues with the chunks that are here, unless the
-	// disk has failed.
+	// Close ends the installation. A later installation resumes with the chunks received so far, unless a write or
+	// sync has failed.
 	Close() error
 }
 
-// Staged is a copy of a backup: what Export wrote, appended piece by piece. It is not durable, and
-// the store removes it when it is opened again. Only one goroutine uses it at a time.
+// Staged is a temporary copy of a backup in the format of Export, which is appended piece by piece. It is not
+// durable, and is removed when the store is next opened. Only one goroutine uses it at a time.
 type Staged interface {
 	io.Writer   // appends the next piece
 	io.ReaderAt // reads what was appended
-	// Verify reads all of it, when nothing more will be appended. The error wraps [raft.ErrCorrupt] if
-	// it is not one complete and sound snapshot, and raft.ErrWrongCluster if it is from another
-	// cluster or group.
+	// Verify checks the whole backup, after the last piece has been appended. The error wraps [raft.ErrCorrupt] if
+	// the backup is not exactly one complete, intact snapshot, and raft.ErrWrongCluster if it is from another cluster
+	// or group.
 	Verify() error
 	Reader // valid after Verify; Close removes the copy
 }

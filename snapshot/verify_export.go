@@ -15,7 +15,7 @@ func VerifyExport(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	var buf []byte // grows as needed: the backup of a Host has thousands of small ones
+	var buf []byte // grown on demand, because a Host's backup has thousands of small snapshots
 	for i := range m.files {
 		info, sum := &m.files[i], newDigest()
 		for c := range info.chunks() {

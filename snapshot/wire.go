@@ -7,18 +7,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Requests and replies are binary. They have their own version and checksum, whatever transports
-// them.
+// The requests and replies of an installation have their own version and checksum, independent of the transport.
 const (
 	wireVersion = 1
 
 	manifestChunk = 1
 	fileChunk     = 2
 
-	// Offsets in a request.
-	requestHead = 34 // cluster and group follow, each after its length
+	// requestHead is the size of a request's fixed part. The cluster id and the group id follow, each prefixed by its
+	// length.
+	requestHead = 34
 
-	// Offsets in a reply.
+	// replyHead is the size of a reply's fixed part. The data follows.
 	replyHead = 48
 
 	statusOK   = 0
@@ -94,12 +94,12 @@ func decodeRequest(b []byte) (id chunkID, cluster string, group raft.GroupID, er
 // reply is the reply to the request for a chunk.
 type reply struct {
 	chunkID
-	gone  bool  // the snapshot is not there
+	gone  bool  // the source does not have the snapshot
 	total int64 // size of the encoded manifest, or of the file
 	data  []byte
 }
 
-// encodeReply writes the head of a reply into b, which has the data after it.
+// encodeReply writes the header of r into the start of b, and returns b. The data must already be in b[replyHead:].
 func encodeReply(r reply, b []byte) []byte {
 	h := r.append(b[:4])
 	h = append(h, statusOK, 0)

@@ -21,7 +21,7 @@ type writer struct {
 	stream *chunkWriter
 	buf    []byte // the stream's current chunk
 	names  map[string]bool
-	wrote  func(bytes int) error // see Pace; nil: none
+	wrote  func(bytes int) error // set by Pace, or nil
 	err    error
 	closed bool
 }
@@ -113,8 +113,8 @@ func (w *writer) flush() error {
 	return nil
 }
 
-// Pace sets a function that is called after each piece that was sent to the disk. It may wait, and
-// its error fails the snapshot.
+// Pace sets a function that is called after each piece is written to the disk. The function may block to limit the
+// rate, and its error fails the snapshot.
 func (w *writer) Pace(wrote func(bytes int) error) { w.wrote = wrote }
 
 func (w *writer) pace(bytes int) error {
@@ -184,11 +184,11 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	return out.sum.info(name), nil
 }
 
-// addLinked syncs a file that is linked, and computes its checksums. The state machine may have
-// written it just now, so that all of it is still to be written to the disk.
+// addLinked syncs a hard-linked file, and computes its checksums. It paces the writeback, because the state machine
+// may have just written the file, so that none of it is on the disk yet.
 func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	file, notWritable := w.store.files.Open(to)
-	if notWritable != nil { // it may be read-only
+	if notWritable != nil { // the file may be read-only
 		if file, err = w.store.files.OpenRead(to); err != nil {
 			return fileInfo{}, err
 		}
@@ -230,7 +230,7 @@ func readPieces(in vfs.File, size, pieceSize int64, yield func(piece []byte) err
 		buf = buf[:min(pieceSize, size-at)]
 		if n, err := in.ReadAt(buf, at); n < len(buf) {
 			if err == io.EOF {
-				err = io.ErrUnexpectedEOF // it was truncated in the meantime
+				err = io.ErrUnexpectedEOF // the file was truncated in the meantime
 			}
 			return err
 		}
@@ -279,7 +279,7 @@ func (w *writer) complete() (meta raft.SnapshotMeta, err error) {
 	return meta, nil
 }
 
-// Abort discards the snapshot. What it can't remove is removed when the store is opened again.
+// Abort discards the snapshot. Files that can't be removed now are removed when the store is next opened.
 func (w *writer) Abort() {
 	if w.closed {
 		return
