@@ -7,11 +7,10 @@ import (
 	"runtime"
 )
 
-// A log works on a full disk because it has allocated its space before. That is of no use where
-// blocks are copied on write: each append then needs new ones.
+// A log keeps working on a full disk because it preallocates its space. That does not help on a copy-on-write file
+// system, where every append needs new blocks.
 
-// CreateInPlace is files.Create for a file whose blocks are written more than once; see
-// [OverwriteInPlace].
+// CreateInPlace is like files.Create, for a file whose blocks will be overwritten; see [OverwriteInPlace].
 func CreateInPlace(files FS, name string) (File, error) {
 	f, err := files.Create(name)
 	if o, ok := f.(osFile); ok {
@@ -20,7 +19,7 @@ func CreateInPlace(files FS, name string) (File, error) {
 	return f, err
 }
 
-// WhyCopiedIn is [WhyCopied] for a name. Only the operating system's [FS] can tell.
+// WhyCopiedIn is like [WhyCopied], but takes a file name. It returns "" unless files is the operating system's [FS].
 func WhyCopiedIn(files FS, name string) string {
 	if _, ok := files.(osFS); !ok {
 		return ""
@@ -33,14 +32,14 @@ func WhyCopiedIn(files FS, name string) string {
 	return WhyCopied(f)
 }
 
-// WarnIfCopied tells the operator what it means for a log that its file is copied on write, unless
-// why is empty.
+// WarnIfCopied warns the operator that the log's file is copied on write, and of the consequences. It does nothing if
+// why, the result of [WhyCopied], is empty.
 func WarnIfCopied(log *slog.Logger, name, why string) {
 	if why == "" {
 		return
 	}
 	level := slog.LevelWarn
-	if runtime.GOOS == "darwin" { // it holds for every Mac, and few of them run a service
+	if runtime.GOOS == "darwin" { // every Mac copies on write, and few Macs run a service
 		level = slog.LevelInfo
 	}
 	log.Log(context.Background(), level, "log store: every write needs new disk space here, so on "+

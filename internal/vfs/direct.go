@@ -5,17 +5,17 @@ import (
 	"io"
 )
 
-// DirectFS is an [FS] that may be able to write past the page cache. A type that embeds an FS to
-// watch its writes does not inherit this, so no write escapes it.
+// DirectFS is an [FS] that may support direct I/O, which bypasses the page cache. It is a separate interface, so that
+// a wrapper that embeds an FS to observe writes does not inherit a way around itself.
 type DirectFS interface {
-	// OpenDirect opens an existing file for direct writes, which its other handles see. The error is
-	// errors.ErrUnsupported on a file system that has none, or that does not overwrite in place.
+	// OpenDirect opens an existing file for direct writes, which are visible through the file's other handles. It
+	// fails with errors.ErrUnsupported if the file system has no direct I/O, or does not overwrite in place.
 	OpenDirect(name string) (DirectFile, error)
 }
 
-// UsedElsewhere reports whether a file, which the caller has closed, may have another name or be
-// open. To overwrite it would then change what somebody else reads. Only the operating system's
-// [DirectFS] can tell.
+// UsedElsewhere reports whether a file that the caller has closed may have another hard link or be open elsewhere.
+// Overwriting such a file would change data that another program reads. It returns false unless files is the
+// operating system's [DirectFS].
 func UsedElsewhere(files FS, name string) bool {
 	f, ok := files.(interface{ usedElsewhere(name string) bool })
 	return ok && f.usedElsewhere(name)
@@ -26,13 +26,13 @@ type DirectFile interface {
 	io.Closer
 	// BlockBytes returns the size of a block.
 	BlockBytes() int64
-	// WriteBlocks writes size bytes at an offset: head, data, and zeros for the rest. Offset and size
-	// are multiples of a block. After errors.ErrUnsupported or ErrNoSpace the bytes can be written
-	// through a [File]. Any other error is as final as that of a sync.
+	// WriteBlocks writes size bytes at offset: first head, then data, then zeros. Offset and size must be multiples
+	// of the block size. After errors.ErrUnsupported or ErrNoSpace, the caller may write the bytes through a [File]
+	// instead. Any other error must be treated like a failed sync, and not retried.
 	WriteBlocks(offset, size int64, head, data []byte) error
 }
 
-// rangeFile is a [File] of a system that has calls for [Prefetch] and [Zero].
+// rangeFile is a [File] on an operating system that has system calls for [Prefetch] and [Zero].
 type rangeFile interface {
 	prefetch(offset, size int64)
 	zeroRange(offset, size int64) error
@@ -45,7 +45,7 @@ func Prefetch(f File, offset, size int64) {
 	}
 }
 
-// zeros is only read, so it takes no memory of its own.
+// zeros is never written, so it occupies no physical memory.
 var zeros [512 << 10]byte
 
 // WriteZeros writes zeros from one offset to another.
@@ -58,9 +58,8 @@ func WriteZeros(f File, from, to int64) error {
 	return nil
 }
 
-// WriteZerosDirectly writes zeros durably, past the page cache. Its errors are those of
-// [DirectFile.WriteBlocks]. It is unsupported if the range is not made of whole blocks, or if the
-// file can't be opened for it.
+// WriteZerosDirectly writes zeros durably with direct I/O. Its errors are those of [DirectFile.WriteBlocks]. It fails
+// with errors.ErrUnsupported if the range is not aligned to blocks, or if the file can't be opened for direct I/O.
 func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	direct, ok := files.(DirectFS)
 	if !ok {
@@ -70,7 +69,7 @@ func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	if err != nil {
 		return errors.ErrUnsupported // for instance for lack of a file descriptor
 	}
-	defer func() { _ = f.Close() }() // all that it has written is durable
+	defer func() { _ = f.Close() }() // direct writes are already durable
 	if block := f.BlockBytes(); offset%block != 0 || size%block != 0 {
 		return errors.ErrUnsupported
 	}
@@ -86,7 +85,7 @@ func Zero(f File, from, to int64) error {
 		if err := r.zeroRange(aligned, to-aligned); err == nil {
 			to = aligned
 		} else if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, ErrNoSpace) {
-			return err // to mark a range may take space, unlike overwriting it
+			return err // ErrNoSpace falls back to WriteZeros, because overwriting needs no new space
 		}
 	}
 	return WriteZeros(f, from, to)

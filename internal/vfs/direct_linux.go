@@ -11,11 +11,12 @@ import (
 	"unsafe"
 )
 
-// directBlock is a multiple of the sector size of nearly every disk. Others refuse the first write.
+// directBlock is a multiple of the sector size of nearly every disk. On other disks, the first direct write fails as
+// unsupported.
 const directBlock = 4096
 
-// OpenDirect accepts ext4 and XFS, also below a container's overlay. File systems that copy on
-// write gain nothing from overwrites, and those on a network have their own rules for the cache.
+// OpenDirect supports only ext4 and XFS, including under a container's overlay. Copy-on-write file systems gain
+// nothing from overwrites, and network file systems have their own caching rules.
 func (osFS) OpenDirect(name string) (DirectFile, error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
 	if err != nil {
@@ -29,8 +30,8 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// usedElsewhere asks for a write lease, which the kernel refuses with EAGAIN while the file is open
-// elsewhere. Where there are no leases, only the names count.
+// usedElsewhere checks for other hard links, and then requests a write lease (F_SETLEASE), which the kernel refuses
+// with EAGAIN while the file is open elsewhere. On a file system without leases, only hard links are detected.
 func (osFS) usedElsewhere(name string) bool {
 	fd, err := syscall.Open(name, syscall.O_RDWR|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
 	if err != nil {
@@ -60,10 +61,10 @@ func (d osDirect) Close() error { return wrapFileError(d.f.Close()) }
 
 func (osDirect) BlockBytes() int64 { return directBlock }
 
-// blockBuffers are aligned to a block. They are shared, so that an idle log holds none.
+// blockBuffers pools block-aligned buffers, so that an idle log needs no buffer of its own.
 var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// zeroBlocks is only read, so it takes no memory of its own, unlike a buffer that is cleared.
+// zeroBlocks is never written, so unlike a cleared buffer it occupies no physical memory.
 var zeroBlocks [len(zeros) + directBlock]byte
 
 // aligned returns b from its first address that is a multiple of a block.
@@ -95,14 +96,14 @@ func (d osDirect) write(b []byte, offset int64) error {
 func (o osFile) prefetch(offset, size int64) {
 	const willNeed = 3 // POSIX_FADV_WILLNEED
 	_ = call(o.f, "fadvise", func(fd int) error {
-		_, _, _ = syscall.Syscall6(syscall.SYS_FADVISE64, // a hint: the read reports errors
+		_, _, _ = syscall.Syscall6(syscall.SYS_FADVISE64, // only a hint; the later read reports any error
 			uintptr(fd), uintptr(offset), uintptr(size), willNeed, 0, 0)
 		return nil
 	})
 }
 
-// zeroRange trusts only ext4. XFS frees the range and then allocates it anew, so on a full disk
-// another program can take the space in between.
+// zeroRange is supported only on ext4. XFS frees the range and then allocates it again, so on a full disk another
+// program could take the space in between.
 func (o osFile) zeroRange(offset, size int64) error {
 	if systemOf(o.f) != ext4 {
 		return errors.ErrUnsupported

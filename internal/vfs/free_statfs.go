@@ -25,7 +25,7 @@ func free(dir string) (int64, error) {
 // freeBytes returns the space that s reports as available.
 func freeBytes(s *syscall.Statfs_t) (int64, error) {
 	unit := blockBytes(s)
-	if int64(s.Blocks) <= 0 || unit <= 0 { // no size: ramfs, tmpfs without a limit, some of FUSE
+	if int64(s.Blocks) <= 0 || unit <= 0 { // ramfs, unlimited tmpfs and some FUSE file systems report no size
 		return 0, errors.ErrUnsupported
 	}
 	blocks := max(int64(s.Bavail), 0) // negative on BSD while root uses its reserve

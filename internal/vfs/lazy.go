@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// Lazy returns a file system for one of many stores below a directory that this process has locked.
-// The store's own directory, dir, seems to be empty until the first directory is made in it, and is
-// only created then. Locks do nothing. So a store that is not in use costs no file.
+// Lazy wraps files for one of many stores below a directory that this process has already locked. The store's own
+// directory, dir, is created only with its first subdirectory, and appears empty until then. Lock does nothing. An
+// unused store therefore creates no files.
 func Lazy(files FS, dir string) FS { return &lazy{FS: files, dir: dir} }
 
 type lazy struct {
@@ -17,7 +17,7 @@ type lazy struct {
 	dir string
 
 	mu      sync.Mutex
-	durable bool // dir is
+	durable bool // dir exists, and its name is durable
 }
 
 func (l *lazy) MkdirAll(dir string) error {
@@ -30,8 +30,8 @@ func (l *lazy) MkdirAll(dir string) error {
 	return l.syncParents()
 }
 
-// syncParents makes the names of dir and its parent durable. MkdirAll does not sync what exists,
-// and another store, or a process that was killed, may have made it a moment ago.
+// syncParents makes the names of l.dir and its parent durable. MkdirAll does not sync directories that already exist,
+// and another store or a killed process may have just created them.
 func (l *lazy) syncParents() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,7 +51,7 @@ func (l *lazy) List(dir string) ([]string, error) {
 
 func (l *lazy) SyncDir(dir string) error { return l.excuse(dir, l.FS.SyncDir(dir)) }
 
-// excuse returns err, unless it says that the store's directory is not made yet.
+// excuse returns err, or nil if err only reports that l.dir has not been created yet.
 func (l *lazy) excuse(dir string, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// Mem is a file system in memory that can lose power. It distinguishes durable from written data:
-// for each file it keeps the writes since the last sync, in sectors of 512 bytes, and for each
-// directory the changed names since the last SyncDir. [Mem.Crash] draws which of those survive.
+// Mem is an in-memory file system that can simulate a power loss. It distinguishes durable from written data: for
+// each file it keeps the writes since the last sync, in sectors of 512 bytes, and for each directory the changed
+// names since the last SyncDir. [Mem.Crash] chooses which of these changes survive.
 //
 // It is deterministic: the same calls and the same random source give the same content. It may be
 // used concurrently, but is not deterministic then.
@@ -20,21 +20,21 @@ type Mem struct {
 	mu         sync.Mutex
 	rng        *rand.Rand
 	root       *memNode
-	generation int // rises at each crash; files opened before are dead
+	generation int // incremented by each crash, which invalidates all open files
 	locks      map[string]string
 
 	counts [opKinds]uint64
 	faults []fault
-	stop   uint64 // when that many changes have begun, everything fails; 0: never
+	stop   uint64 // once this many changes have begun, every operation fails; 0 disables this
 
 	open     map[any]*memNode // open files and directories, by their handles
-	maxOpen  int              // limit of open files, locks included; negative: none
-	capacity int64            // of the disk in bytes; negative: no limit
+	maxOpen  int              // the limit on open files and locks, or negative for no limit
+	capacity int64            // the size of the disk in bytes, or negative for no limit
 	windows  bool             // see UseWindowsRules
 	block    int64            // see UseDirectWrites
 }
 
-// NewMem returns an empty file system. Its crashes draw from rng.
+// NewMem returns an empty file system. It uses rng to choose which changes survive a crash.
 func NewMem(rng *rand.Rand) *Mem {
 	return &Mem{
 		rng: rng, root: newMemDir(), locks: map[string]string{}, open: map[any]*memNode{},
@@ -44,8 +44,8 @@ func NewMem(rng *rand.Rand) *Mem {
 
 // memNode is a file or a directory.
 type memNode struct {
-	memContent           // of a file
-	names      *memNames // of a directory; nil for a file
+	memContent           // used if the node is a file
+	names      *memNames // the entries of a directory, or nil for a file
 }
 
 func newMemDir() *memNode { return &memNode{names: &memNames{}} }
@@ -161,7 +161,7 @@ func (m *Mem) checkLimit(name string) error {
 	return nil
 }
 
-// OpenRead is like Open: it prevents writes only under Windows's rules.
+// OpenRead is like Open. The file rejects writes only after [Mem.UseWindowsRules].
 func (m *Mem) OpenRead(name string) (File, error) { return m.openFile(name, true) }
 
 // Link gives a file a second name.
@@ -356,7 +356,7 @@ type memLock struct {
 	generation int
 }
 
-// Check finds nothing: in memory, a lock needs no file.
+// Check always succeeds, because an in-memory lock has no file that could be removed.
 func (l *memLock) Check() error { return nil }
 
 // Close releases the lock, unless a crash has done so.

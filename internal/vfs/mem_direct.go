@@ -6,8 +6,8 @@ import (
 	"io/fs"
 )
 
-// UseDirectWrites makes [Mem.OpenDirect] work, with blocks of this size. A direct write is a write
-// and a sync: if the power fails in between, any of its sectors may survive.
+// UseDirectWrites enables [Mem.OpenDirect], with blocks of this size. A direct write is simulated as a write followed
+// by a sync. If the power fails in between, any of its sectors may survive.
 func (m *Mem) UseDirectWrites(block int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// Watch is a [Mem] that calls a function before each operation that changes something. Only at
-// these moments can a loss of power leave a new state.
+// Watch is a [Mem] that calls Before ahead of each operation that changes something. These are all the points at
+// which a power loss can have a new outcome.
 type Watch struct {
 	*Mem
 	Before func(op Op, name string)
-	// Skip picks syncs that report success and do nothing, as a planted defect; nil: none.
+	// Skip, if not nil, selects syncs that report success but do nothing. Tests use it to inject a missing sync.
 	Skip func(op Op, name string) bool
 }
 
@@ -27,7 +27,7 @@ func (w *Watch) before(op Op, name string) {
 
 func (w *Watch) skips(op Op, name string) bool { return w.Skip != nil && w.Skip(op, name) }
 
-// MkdirAll implements FS, like the methods below.
+// MkdirAll calls w.Before, and then creates dir.
 func (w *Watch) MkdirAll(dir string) error {
 	w.before(OpCreate, dir)
 	return w.Mem.MkdirAll(dir)
@@ -145,12 +145,12 @@ func (f watchFile) WriteBack(offset, size int64) error {
 	return f.File.WriteBack(offset, size)
 }
 
-// PowerLosses calls f with each state that a loss of power at this moment can leave: for each
-// subset of the sectors, sizes and names that are not synced. kept has a digit for each of them, 1
-// if it survives. The file system itself does not change.
+// PowerLosses calls f with each state that a power loss at this moment can leave, one for each subset of the unsynced
+// sectors, sizes and names. The string kept has a digit for each unsynced change, which is 1 if the change survives.
+// m itself is not modified.
 //
-// If more than full changes are not synced, it tries a fixed selection of the subsets, and returns
-// false. It skips the states in seen, and adds those that it tries.
+// If there are more than full unsynced changes, PowerLosses tries only a deterministic sample of the subsets, and
+// returns false. It skips the states whose hashes are in seen, and adds the others.
 func (m *Mem) PowerLosses(
 	full int, seen map[uint64]bool, f func(after *Mem, kept string),
 ) (complete bool) {
@@ -178,7 +178,7 @@ func (m *Mem) PowerLosses(
 		}
 		return true
 	}
-	for k := range n + 1 { // prefixes, suffixes, each alone, all but each
+	for k := range n + 1 { // keep each prefix, each suffix, each single change, and all but each single change
 		try(func(i int) bool { return i < k })
 		try(func(i int) bool { return i >= k })
 		try(func(i int) bool { return i == k })
@@ -218,9 +218,9 @@ func b2i(b bool) int {
 	return 0
 }
 
-// unsynced counts the changes that are not durable, in all nodes that may exist after a loss of
-// power. If keep is not nil, it is called for each change, in the same order, and the node is left
-// as after that loss of power.
+// unsynced counts the changes that are not durable, in all nodes that may exist after a power loss. If keep is not
+// nil, unsynced also simulates that power loss: it calls keep for each change, in a fixed order, to decide whether
+// the change survives.
 func (n *memNode) unsynced(keep func() bool, seen map[*memNode]bool) (count int) {
 	if n == nil || seen[n] {
 		return 0

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Op is a kind of operation, for counting and for faults.
+// Op is a kind of operation. [Mem] counts operations and injects faults by kind.
 type Op uint8
 
-// The kinds of operation. Those up to OpSyncDir change something.
+// These are the kinds of operation, each with the methods that count as it. The kinds up to OpSyncDir change
+// something.
 const (
 	OpCreate   Op = iota // Create, Link and MkdirAll
 	OpRename             // Rename
@@ -33,16 +34,16 @@ func (o Op) String() string {
 // Keep says which of the data that was not synced survives a loss of power.
 type Keep uint8
 
-// The choices.
+// These are the values of Keep.
 const (
-	KeepNone Keep = iota // nothing
-	KeepSome             // any sectors of each file, and a prefix of the changes to each directory
-	KeepAll              // everything
+	KeepNone Keep = iota // no unsynced data survives
+	KeepSome             // random sectors of each file survive, and a prefix of the changes to each directory
+	KeepAll              // all unsynced data survives
 )
 
 type fault struct {
 	op  Op
-	at  uint64 // the count of op at which it happens
+	at  uint64 // the fault occurs when Mem.counts[op] reaches this value
 	err error
 }
 
@@ -83,8 +84,8 @@ func (m *Mem) Count(op Op) uint64 {
 	return m.counts[op]
 }
 
-// Crash is a loss of power, followed by a reboot. keep says what survives of the data that was not
-// synced. Open files and locks are dead, and faults and [Mem.StopAfter] are cleared.
+// Crash simulates a power loss followed by a reboot. keep selects which unsynced data survives. Open files and locks
+// become invalid, and faults and [Mem.StopAfter] are cleared.
 func (m *Mem) Crash(keep Keep) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,8 +107,8 @@ func (m *Mem) kill() {
 	m.stop, m.faults = 0, nil
 }
 
-// Fail makes the n-th operation of a kind, counted from now (1: the next one), fail with err and
-// without effect.
+// Fail makes the n-th next operation of kind op fail with err and have no effect. If n is 1, the very next such
+// operation fails.
 func (m *Mem) Fail(op Op, n int, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

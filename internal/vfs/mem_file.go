@@ -12,7 +12,7 @@ import (
 // never a mixture.
 const SectorBytes = 512
 
-// sector is never changed once it is in a file, because durable and current content share it. nil
+// sector is immutable once it is in a file, because the durable and the current content share it. A nil *sector
 // stands for zeros.
 type sector = [SectorBytes]byte
 
@@ -31,7 +31,7 @@ type memContent struct {
 	pending      []change
 }
 
-// change is one change that is not synced: new content of sector at or, if at is negative, a new
+// change is an unsynced change to a file. It sets the content of sector number at or, if at is negative, the file's
 // size.
 type change struct {
 	at   int
@@ -152,7 +152,7 @@ func (c *memContent) crash(keep Keep, rng *rand.Rand) {
 type memFile struct {
 	mem        *Mem
 	node       *memNode
-	name       string // under which it was opened
+	name       string // the name under which the file was opened
 	readOnly   bool
 	generation int
 	closed     bool
@@ -178,7 +178,7 @@ func (f *memFile) begin(op Op) error {
 
 func fileError(op string, err error) error { return fmt.Errorf("%s: %w", op, err) }
 
-// ReadAt reads what was written, durable or not.
+// ReadAt reads the current content, whether or not it is durable.
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()
@@ -195,8 +195,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteAt writes, and nothing of it is durable yet. If the space is short, it writes the part that
-// fits.
+// WriteAt writes p, which is not durable until the next sync. If the disk fills up, it writes the part that fits.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()
@@ -251,16 +250,14 @@ func (f *memFile) Allocate(size int64) error {
 	return nil
 }
 
-// Sync makes content and size durable. If a fault makes it fail, it forgets what it had to write.
-// Readers still see that, but no later sync will write it, as with kernels that mark pages clean
-// after an error.
+// Sync makes the content and the size durable. If an injected fault makes it fail, it forgets the pending changes.
+// Readers still see them, but no later sync writes them, as with kernels that mark pages clean after an error.
 func (f *memFile) Sync() error { return f.syncAs(OpSync) }
 
 // SyncData does the same as Sync, and is counted separately.
 func (f *memFile) SyncData() error { return f.syncAs(OpSyncData) }
 
-// WriteBack counts as SyncData, and fails like it. If it succeeds, a loss of power can still take
-// everything.
+// WriteBack is counted as SyncData, and fails in the same way, but it makes nothing durable.
 func (f *memFile) WriteBack(int64, int64) error {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()

@@ -2,8 +2,8 @@ package vfs
 
 import "math"
 
-// SetSpace sets how many bytes are free now. Removing files frees more, and writing beyond fails
-// with [ErrNoSpace]. Negative: no limit.
+// SetSpace sets how many bytes are free now. Removing files frees more, and writing more fails with [ErrNoSpace]. A
+// negative value removes the limit.
 func (m *Mem) SetSpace(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -13,16 +13,16 @@ func (m *Mem) SetSpace(bytes int64) {
 	}
 }
 
-// SetCapacity limits the total size of all files. Writing beyond fails with [ErrNoSpace]. Negative:
-// no limit.
+// SetCapacity limits the total size of all files. Writing more fails with [ErrNoSpace]. A negative value removes the
+// limit.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = bytes
 }
 
-// SetOpenFiles limits how many files, directories and locks may be open at a time. Opening more
-// fails with [ErrNoFiles]. Negative: no limit.
+// SetOpenFiles limits how many files, directories and locks may be open at a time. Opening more fails with
+// [ErrNoFiles]. A negative value removes the limit.
 func (m *Mem) SetOpenFiles(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

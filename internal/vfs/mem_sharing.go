@@ -5,22 +5,20 @@ import (
 	"strings"
 )
 
-// UseWindowsRules makes the file system refuse what Windows refuses of files that package os has
-// opened:
+// UseWindowsRules makes the file system enforce the restrictions that Windows places on files opened by package os:
 //
 //   - An open file can't be renamed, replaced or removed, under any of its names.
 //   - A directory can't be renamed or removed while a file or a lock below it is open.
 //   - A file that was opened for reading can't be changed or synced.
 //
-// The first two fail with [ErrFileOpen], the last with fs.ErrPermission. What is durable stays as
-// on POSIX.
+// The first two fail with [ErrFileOpen], the last with fs.ErrPermission. Durability still follows the POSIX rules.
 func (m *Mem) UseWindowsRules() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.windows = true
 }
 
-// checkClosed returns an error if Windows's rules forbid taking one of the names away.
+// checkClosed returns an error if Windows's rules forbid removing or renaming any of the named files.
 func (m *Mem) checkClosed(op Op, names ...string) error {
 	for _, name := range names {
 		if m.windows && m.inUse(path.Clean(name)) {

@@ -1,7 +1,7 @@
 package vfs
 
-// Orphanable is a [File] that stays usable when it is removed, and whose space is freed only when
-// it is truncated or closed. The files of Linux are.
+// Orphanable is a [File] that stays usable after it is removed, and whose space is freed only when it is truncated or
+// closed. The operating system's files implement it on Linux.
 type Orphanable interface {
 	File
 	// Orphaned reports whether it is certain that nobody else can read the file: it has no name left,
@@ -9,10 +9,10 @@ type Orphanable interface {
 	Orphaned() bool
 }
 
-// Shorten frees the space of a file in steps of that many bytes, until one step is left or an error
-// occurs. It syncs at every multiple of syncEvery, because a file system with a journal would
-// gather the steps until its next commit. After each step it calls next, which may wait. If that
-// returns false, so does Shorten, at once.
+// Shorten frees the space of a file by truncating it step bytes at a time, until one step is left or an error occurs.
+// It syncs at every multiple of syncEvery, because a journaling file system would otherwise batch the steps until its
+// next commit. After each step it calls next, which may block. If next returns false, Shorten stops and returns
+// false.
 func Shorten(file File, step, syncEvery int64, next func() bool) bool {
 	size, err := file.Size()
 	for err == nil && size > step {

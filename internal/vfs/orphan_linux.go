@@ -2,9 +2,9 @@ package vfs
 
 import "syscall"
 
-// Orphaned implements Orphanable. The kernel grants a write lease only to a file's sole user.
-// That proves nothing on a file system that is stacked on another one, such as an overlay: a
-// mapping holds the file below.
+// Orphaned implements Orphanable. The kernel grants a write lease (F_SETLEASE) only to a file's sole user. That
+// proves nothing on a stacked file system such as an overlay, where a memory mapping references the underlying file
+// instead.
 func (o osFile) Orphaned() (sole bool) {
 	if kind := systemOf(o.f); kind != ext4 && kind != xfs && kind != btrfs && kind != tmpfs {
 		return false

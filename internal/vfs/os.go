@@ -50,8 +50,8 @@ func (osFS) Open(name string) (File, error) { return open(name, os.O_RDWR) }
 
 func (osFS) OpenRead(name string) (File, error) { return open(name, os.O_RDONLY) }
 
-// Link rejects symbolic links, because a second name for one would not have the content. On
-// Windows it rejects read-only files, which can't be synced there.
+// Link rejects symbolic links, because a hard link to a symbolic link would not preserve the content. On Windows it
+// rejects read-only files, which can't be synced there.
 func (osFS) Link(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
@@ -121,7 +121,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	if err == nil {
 		_, err = f.WriteAt(text, 0)
 	}
-	if err != nil && !IsFull(err) { // the text only improves a message
+	if err != nil && !IsFull(err) { // a full disk is tolerated, because the text only improves an error message
 		return nil, errors.Join(wrapShortage(err), unlockFile(f))
 	}
 	return osLock{f}, nil
@@ -131,7 +131,8 @@ type osLock struct{ f *os.File }
 
 func (l osLock) Close() error { return unlockFile(l.f) }
 
-// Check ignores all other errors of the file system: they don't say that the file is gone.
+// Check fails only if the lock file is missing or was replaced. It ignores other errors, which don't prove that the
+// file is gone.
 func (l osLock) Check() error {
 	there, err := os.Lstat(l.f.Name())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -193,7 +194,7 @@ func (o osFile) Sync() error { return wrapFileError(o.f.Sync()) }
 
 func (o osFile) SyncData() error { return wrapFileError(syncData(o.f)) }
 
-// WriteBack syncs each MiB where the system has nothing better, for instance in WSL.
+// WriteBack falls back to syncing once per MiB where sync_file_range is unavailable, for instance in WSL.
 func (o osFile) WriteBack(offset, size int64) error {
 	err := writeBack(o.f, offset, size)
 	if !errors.Is(err, errors.ErrUnsupported) {
@@ -208,7 +209,8 @@ func (o osFile) WriteBack(offset, size int64) error {
 // IsFull reports whether an error of package os comes from a full disk or quota.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || isFull(err) }
 
-// wrapShortage makes the errors of [IsTransient] recognizable on every system.
+// wrapShortage wraps the system's errors in ErrNoSpace, ErrNoFiles or ErrFileOpen, so that [IsTransient] recognizes
+// them on every system.
 func wrapShortage(err error) error {
 	switch {
 	case err == nil:
@@ -223,8 +225,8 @@ func wrapShortage(err error) error {
 	return err
 }
 
-// wrapFileError does the same with an error of an open file, and removes the name under which that
-// was opened.
+// wrapFileError is like wrapShortage, for an error from an open file. It also strips the file's name, because the
+// file may have been renamed since it was opened.
 func wrapFileError(err error) error {
 	var named *fs.PathError
 	if errors.As(err, &named) {

@@ -7,16 +7,15 @@ import (
 	"syscall"
 )
 
-// ReadOnly returns the operating system's file system for a store that is only looked at. Changes
-// seem to succeed, and are dropped. Locks are real, so that nobody reads what another process is
-// writing.
+// ReadOnly returns the operating system's file system, for inspecting a store without modifying it. Changes appear to
+// succeed, but are discarded. Locks are real, so that a store is not read while another process writes it.
 func ReadOnly() FS { return readOnly{OS()} }
 
 type readOnly struct{ FS }
 
 func (readOnly) MkdirAll(string) error { return nil }
 
-// List returns nothing if the directory would have been made by MkdirAll.
+// List treats a missing directory as empty, because MkdirAll only pretends to create directories.
 func (r readOnly) List(dir string) ([]string, error) {
 	names, err := r.FS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -41,8 +40,8 @@ func (readOnly) Remove(string) error         { return nil }
 func (readOnly) SyncDir(string) error        { return nil }
 func (readOnly) OpenDir(string) (Dir, error) { return unwritten{}, nil }
 
-// Lock needs no lock where nobody can write: on a disk that is mounted read-only, and in a
-// directory that does not exist.
+// Lock returns a dummy lock where no process can write: on a disk that is mounted read-only, and in a directory that
+// does not exist.
 func (r readOnly) Lock(name, holder string) (Lock, error) {
 	l, err := r.FS.Lock(name, holder)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrNotExist) {
@@ -51,7 +50,7 @@ func (r readOnly) Lock(name, holder string) (Lock, error) {
 	return l, err
 }
 
-// unwritten is a file whose writes are dropped. Without a file below it, it is a new one.
+// unwritten is a file that discards all writes. If file is nil, it reads as an empty file.
 type unwritten struct{ file File }
 
 func (u unwritten) ReadAt(p []byte, at int64) (int, error) {

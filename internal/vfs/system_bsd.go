@@ -7,11 +7,10 @@ import (
 	"syscall"
 )
 
-// OverwriteInPlace does nothing: no file system here lets a file choose.
+// OverwriteInPlace does nothing, because no file system of macOS or FreeBSD lets a file opt out of copy-on-write.
 func OverwriteInPlace(*os.File) {}
 
-// WhyCopied returns why writing a file's blocks again needs new space. It is empty if no reason is
-// known.
+// WhyCopied returns the reason why overwriting f needs new disk space, or "" if no reason is known.
 func WhyCopied(f *os.File) string {
 	var s syscall.Statfs_t
 	if syscall.Statfs(f.Name(), &s) != nil {

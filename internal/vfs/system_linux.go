@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// system is a kind of file system: its magic number in statfs(2).
+// system identifies a type of file system by its magic number in statfs(2).
 type system uint32
 
 const (
@@ -22,7 +22,7 @@ const (
 	overlay  system = 0x794c7630
 )
 
-// systemOf returns the file system of a file; 0 if that fails.
+// systemOf returns the type of f's file system, or 0 on error.
 func systemOf(f *os.File) system {
 	s := statFS(f)
 	return system(s.Type)
@@ -33,8 +33,8 @@ func statFS(f *os.File) (s syscall.Statfs_t) {
 	return s
 }
 
-// onBtrfs also looks through an overlay. That hides the kind of the file system below, but not its
-// number of inodes, and btrfs is the one with disks that reports none.
+// onBtrfs reports whether f is on btrfs, directly or under an overlay. An overlay hides the type of the underlying
+// file system, but not its inode count, and btrfs is the disk file system that reports a count of 0.
 func onBtrfs(f *os.File) bool {
 	s := statFS(f)
 	return system(s.Type) == btrfs || system(s.Type) == overlay && s.Files == 0
@@ -43,8 +43,8 @@ func onBtrfs(f *os.File) bool {
 // noCopyFlag is FS_NOCOW_FL, which chattr +C sets.
 const noCopyFlag = 0x00800000
 
-// OverwriteInPlace asks btrfs not to copy the blocks of a file when they are written again. It has
-// an effect only while the file is empty; [WhyCopied] tells whether it had one.
+// OverwriteInPlace asks btrfs to disable copy-on-write for f. That works only while f is empty. Use [WhyCopied] to
+// check the result.
 func OverwriteInPlace(f *os.File) {
 	if info, err := f.Stat(); err != nil || info.Size() > 0 || !onBtrfs(f) {
 		return
@@ -57,8 +57,7 @@ func OverwriteInPlace(f *os.File) {
 	}
 }
 
-// WhyCopied returns why writing a file's blocks again needs new space. It is empty if no reason is
-// known.
+// WhyCopied returns the reason why overwriting f needs new disk space, or "" if no reason is known.
 func WhyCopied(f *os.File) string {
 	kind := systemOf(f)
 	if kind == zfs || kind == bcachefs || kind == nilfs {
@@ -74,13 +73,13 @@ func WhyCopied(f *os.File) string {
 	switch shared, err := sharesBlocks(f); {
 	case shared:
 		return "the file shares its blocks with a copy, or with a snapshot of the file system"
-	case err != nil && kind == overlay: // ext4, XFS and btrfs would have answered
+	case err != nil && kind == overlay: // ext4, XFS and btrfs support the query, so this is another file system
 		return "the file system below this overlay may copy on write"
 	}
 	return ""
 }
 
-// sharesBlocks looks at all extents of a file (FS_IOC_FIEMAP).
+// sharesBlocks reports whether any extent of f is shared with another file, using FS_IOC_FIEMAP.
 func sharesBlocks(f *os.File) (bool, error) {
 	const request, lastExtent, sharedExtent = 0xc020660b, 0x1, 0x2000
 	type extent struct {

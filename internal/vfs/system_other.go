@@ -7,5 +7,5 @@ import "os"
 // OverwriteInPlace does nothing on this system.
 func OverwriteInPlace(*os.File) {}
 
-// WhyCopied knows no reason why writing a file's blocks again would need new space.
+// WhyCopied returns "", because copy-on-write is not detected on this system.
 func WhyCopied(*os.File) string { return "" }

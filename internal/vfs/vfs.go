@@ -1,6 +1,5 @@
-// Package vfs is the part of a file system that this module needs. The same storage code runs on
-// the operating system's files and, in tests, on files in memory that lose power and fail like real
-// ones.
+// Package vfs abstracts the file system operations that this module needs. The same storage code runs on the
+// operating system's files and, in tests, on in-memory files that simulate power loss and I/O errors.
 package vfs
 
 import (
@@ -10,23 +9,23 @@ import (
 
 // FS is a file system. Names are slash-separated paths. All methods may be called concurrently.
 //
-// Durability is as on POSIX. The content of a file is durable after its Sync or SyncData. A name
-// that was created, renamed or removed is durable after SyncDir of its directory. Nothing else is,
-// except what MkdirAll makes.
+// Durability follows POSIX. The content of a file is durable after its Sync or SyncData. A name that was created,
+// renamed or removed is durable after SyncDir of its directory. Nothing else is durable, except the directories that
+// MkdirAll creates.
 //
-// What is allowed is as on Windows: close a file before you rename, replace or remove it or its
+// Callers must obey the restrictions of Windows: close a file before you rename, replace or remove it or its
 // directory. See [Mem.UseWindowsRules].
 type FS interface {
 	// MkdirAll creates dir and its missing parents, durably.
 	MkdirAll(dir string) error
-	// Create creates a file for reading and writing; fs.ErrExist if the name exists.
+	// Create creates a file for reading and writing. It fails with fs.ErrExist if the name exists.
 	Create(name string) (File, error)
-	// Open opens a file for reading and writing; fs.ErrNotExist.
+	// Open opens a file for reading and writing. It fails with fs.ErrNotExist if the file is missing.
 	Open(name string) (File, error)
 	// OpenRead opens a file for reading. Writing to it may fail.
 	OpenRead(name string) (File, error)
-	// Link gives a regular file a second name (a hard link); fs.ErrExist if that exists. It fails
-	// across file systems, and where hard links are not supported.
+	// Link creates a hard link to a regular file. It fails with fs.ErrExist if to exists. It also fails across file
+	// systems, and where hard links are not supported.
 	Link(from, to string) error
 	// Rename renames a file or directory within its directory. A file replaces an existing one.
 	Rename(from, to string) error
@@ -38,21 +37,21 @@ type FS interface {
 	SyncDir(dir string) error
 	// OpenDir opens a directory, which can then be synced without further descriptors.
 	OpenDir(dir string) (Dir, error)
-	// Free returns how many bytes can still be written to files in dir. A quota may allow less. The
-	// error is errors.ErrUnsupported if the system does not tell.
+	// Free returns how many bytes can still be written to files in dir. A quota may allow less. It fails with
+	// errors.ErrUnsupported if the system does not report free space.
 	Free(dir string) (int64, error)
-	// Lock locks the file name for this process, and writes holder into it. It fails with ErrLocked,
-	// and names the holder, while another process or another Lock call has it. Close releases it, and
-	// so does the end of the process. Lock does not follow a symbolic link, because anybody who can
-	// create one could have any file overwritten.
+	// Lock locks the file name for this process, and writes holder into it. While another process or another Lock
+	// call holds the lock, it fails with ErrLocked and names that holder. Close releases the lock, and so does the
+	// end of the process. Lock does not follow a symbolic link, which would let the link's creator have any file
+	// overwritten.
 	Lock(name, holder string) (Lock, error)
 }
 
 // Lock is a lock that this process holds.
 type Lock interface {
 	io.Closer
-	// Check returns an error if the locked file no longer has its name: somebody has removed or
-	// replaced it, or a directory that it is in. Another process could then take the lock.
+	// Check returns an error if the locked file, or a directory that contains it, has been removed or replaced.
+	// Another process could then take the lock.
 	Check() error
 }
 
@@ -60,7 +59,7 @@ type Lock interface {
 type Dir interface {
 	// Sync makes the names in the directory durable.
 	Sync() error
-	// Close releases the descriptor. Nothing may follow.
+	// Close releases the descriptor. The Dir must not be used afterwards.
 	Close() error
 }
 
@@ -82,10 +81,10 @@ type File interface {
 	Sync() error
 	// SyncData is like Sync, but may leave out metadata such as times.
 	SyncData() error
-	// WriteBack starts to write a range to the disk, and waits for the range of the same size before
-	// it. Called after each piece of a large file, it keeps the disk busy while the next piece is
-	// prepared, and leaves little for the sync at the end, behind which the syncs of other files would
-	// wait. It makes nothing durable. An error is as final as that of Sync, which may not repeat it.
+	// WriteBack starts to write a range to the disk, and waits for the preceding range of the same size. Calling it
+	// after each piece of a large file keeps the disk busy while the next piece is prepared. It also keeps the final
+	// sync short, which would otherwise delay the syncs of other files. It makes nothing durable. Treat an error like
+	// a failed Sync, because a later Sync may not report it again.
 	WriteBack(offset, size int64) error
 }
 
