@@ -13,16 +13,15 @@ import (
 const WireVersion = 1
 
 var (
-	// ErrUnknownKind: [Decode] read an intact message of an unknown kind, from a later release. Ignore
-	// it.
+	// ErrUnknownKind means that [Decode] read an intact message of a kind that only a later release knows. Ignore the
+	// message.
 	ErrUnknownKind = errors.New("unknown kind of message")
-	// ErrWireVersion: [Decode] read a message in another version of the encoding. Upgrade the older
-	// side.
+	// ErrWireVersion means that [Decode] read a message in another version of the encoding. Upgrade the older side.
 	ErrWireVersion = errors.New("unknown wire version")
 )
 
-// A message on the wire, little endian. The checksum covers the head. Entry frames have their own
-// checksums, which are computed once, for disk and wire.
+// A message has the following layout on the wire, in little endian. The checksum covers the head, which is everything
+// but the entries. Entry frames have their own checksums, which are computed once for both disk and wire.
 //
 //	0       version  uint8
 //	1       kind     uint8
@@ -40,8 +39,8 @@ const (
 
 	crcBytes = 4
 	minBytes = idsAt + 4 + crcBytes
-	// maxNumber is above every valid term and index. No real group reaches it, and additions to
-	// smaller numbers don't overflow.
+	// maxNumber is an upper bound on valid terms and indexes. No real group reaches it, and it keeps arithmetic on
+	// decoded numbers from overflowing.
 	maxNumber = 1 << 62
 )
 
@@ -64,21 +63,21 @@ const (
 	kindAskMembers           = 14
 	kindMembers              = 15
 
-	// Revision 1.
-	kindExtended      = 16 // a binary body of another kind, after its extension
+	// The following kinds were added in protocol revision 1.
+	kindExtended      = 16 // an extension, followed by the kind and the binary body of the wrapped message
 	kindHello         = 17
 	kindLocated       = 18
 	kindReport        = 19
 	kindHostHeartbeat = 20
 	lastKind          = kindHostHeartbeat
 
-	// kindRequest is the first of the kinds of requests, which are not sent among messages.
+	// kindRequest is the first kind for requests of Transport.Call, which are sent separately from messages.
 	kindRequest = 64
 )
 
-// Encode appends the message's encoding to dst and returns the extended slice. For frequent
-// messages it does not allocate if dst has [EncodedBytes] of room. If the message has an invalid id
-// or no body, [Decode] will refuse the result.
+// Encode appends the message's encoding to dst and returns the extended slice. For frequent messages it does not
+// allocate if dst has [EncodedBytes] of spare capacity. If the message has an invalid id or no body, [Decode] will
+// reject the result.
 func Encode(dst []byte, m *raft.Message) []byte {
 	start := len(dst)
 	dst = append(dst, WireVersion, 0, 0, 0, 0, 0)
@@ -100,8 +99,8 @@ func Encode(dst []byte, m *raft.Message) []byte {
 	return dst
 }
 
-// EncodedBytes returns how many bytes [Encode] appends at most; for bulk messages it is the exact
-// number.
+// EncodedBytes returns an upper bound on the number of bytes that [Encode] appends. The result is exact for bulk
+// messages, which carry entries or commands.
 func EncodedBytes(m *raft.Message) int {
 	n := minBytes + len(m.Cluster) + len(m.Group) + len(m.From) + len(m.To) + extensionBytes(m)
 	switch b := m.Body.(type) {
@@ -145,15 +144,15 @@ func EncodedBytes(m *raft.Message) int {
 	return n
 }
 
-// Decode reads one message, which must be all of b. Entries and forwarded commands stay in b, so do
-// not write to b or reuse it while the message is in use. Decode allocates at most a small multiple
-// of len(b), whatever b contains.
+// Decode decodes b, which must be exactly one message. Entries and forwarded commands refer to b's memory, so do not
+// modify or reuse b while the message is in use. Decode allocates at most a small multiple of len(b), whatever b
+// contains.
 //
 // An error wraps [raft.ErrCorrupt] or, for a message of another release, [ErrUnknownKind] or
 // [ErrWireVersion].
 func Decode(b []byte) (raft.Message, error) { return decode(b, nil) }
 
-// decode takes the ids from known if it can. That may be nil.
+// decode decodes a message. If known is not nil, it reuses the id strings that known has interned.
 func decode(b []byte, known *Registry) (raft.Message, error) {
 	head, frames, err := decodeHead(b)
 	if err != nil {
@@ -218,7 +217,7 @@ func decodeEnvelope(head []byte, known *Registry) (m raft.Message, body []byte, 
 	return m, head[at:], nil
 }
 
-// appendID writes an id. One that is too long for its length byte is invalid, and becomes empty.
+// appendID appends a length-prefixed id. An id of more than 255 bytes is invalid, and is encoded as empty.
 func appendID(dst []byte, id string) []byte {
 	if len(id) > 255 {
 		id = ""

@@ -10,39 +10,41 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Sizes of binary bodies, without their variable parts. Frequent messages have binary bodies. The
-// others have msgpack maps, to which fields can be added: see codec_control.go.
+// These are the sizes of binary message bodies, without their variable parts. Frequent messages have binary bodies.
+// The others use msgpack maps, to which fields can be added; see codec_control.go.
 const (
 	appendEntriesBytes = 1 + 8 + 8 + 8 + 4 // flags, prev term, prev index, commit, count
-	originBytes        = 4                 // of an append and a heartbeat, if known
-	probeBytes         = 4                 // of an append that is a probe, and its reply
+	originBytes        = 4                 // the optional Origin of an AppendEntries or a Heartbeat
+	probeBytes         = 4                 // the optional Probe of an AppendEntries or its reply
 	proposeBytes       = 8 + 8 + 4         // sender, seq, count
 	commandBytes       = 8 + 4             // expected term, bytes; then the data
 	proposeReplyBytes  = 8 + 8 + 4         // sender, seq, count
 	placedBytes        = 8 + 8 + 1         // term, index, refusal
-	installBytes       = 160               // around the configuration; at most
-	smallBodyBytes     = 128               // more than any other body needs
+	installBytes       = 160               // an upper bound for an InstallSnapshot, without its configuration
+	smallBodyBytes     = 128               // an upper bound for any other body
 
-	maxAddrBytes = 256 // of the leader's address in a heartbeat
+	maxAddrBytes = 256 // limits the leader's address in a heartbeat
 
-	// Flags of bodies. Unknown flags are ignored.
-	flagReject  = 1  // of an append reply
-	flagOrigin  = 1  // of an append and a heartbeat: the origin follows the fixed part
-	flagBlocked = 2  // of a heartbeat
-	flagProbe   = 4  // of an append and its reply: the number of the probe comes last
-	flagLease   = 4  // of a heartbeat: 8 bytes with the lease that it asks for
-	flagFresh   = 8  // of a heartbeat: 16 bytes with clock and index
-	flagAcked   = 16 // of a heartbeat: 8 bytes each with an incarnation, a term and an index
-	flagRenew   = 32 // of a heartbeat
-	// Of a heartbeat's reply.
+	// These flags are in the first byte of a binary body. Unknown flags are ignored.
+	flagReject  = 1  // AppendEntriesReply: Reject is true
+	flagOrigin  = 1  // AppendEntries, Heartbeat: Origin follows the fixed part
+	flagBlocked = 2  // Heartbeat: Blocked is true
+	flagProbe   = 4  // AppendEntries and its reply: Probe is the last field
+	flagLease   = 4  // Heartbeat: the requested Lease follows, in 8 bytes
+	flagFresh   = 8  // Heartbeat: the clock and the index of Fresh follow, in 8 bytes each
+	flagAcked   = 16 // Heartbeat: the incarnation, term and index of Acked follow, in 8 bytes each
+	flagRenew   = 32 // Heartbeat: Renew is true
+	// These flags belong to a HeartbeatReply.
 	flagDiskFull = 1
 	flagNoRoom   = 2
 	flagLeased   = 4
-	flagClock    = 16 // 8 bytes come last
+	flagClock    = 16 // Clock is the last field, in 8 bytes
 	flagLacks    = 32
-	// flagIncarnation, of replies to appends and heartbeats: 8 bytes follow the fixed part.
+	// flagIncarnation is set in an AppendEntriesReply or a HeartbeatReply if Incarnation follows the fixed part, in 8
+	// bytes.
 	flagIncarnation = 8
-	// Bits of a forwarded command's length, which is at most raft.MaxFrameData. They say what it is.
+	// These flags encode the kind of a forwarded command in the top bits of its length. The length is at most
+	// raft.MaxFrameData, which leaves them free.
 	flagRestore = 1 << 31
 	flagSession = 1 << 30
 )
@@ -148,8 +150,7 @@ func bitIf(bit byte, set bool) byte {
 	return 0
 }
 
-// appendOptional writes an origin or the number of a probe, unless it is 0. A flag says whether it
-// is there.
+// appendOptional appends n unless it is 0. The caller sets a flag that says whether the field is present.
 func appendOptional(dst []byte, n uint32) []byte {
 	if n == 0 {
 		return dst
@@ -157,7 +158,7 @@ func appendOptional(dst []byte, n uint32) []byte {
 	return binary.LittleEndian.AppendUint32(dst, n)
 }
 
-// appendOptional64 does the same for a number of 8 bytes.
+// appendOptional64 is like appendOptional, for a number of 8 bytes.
 func appendOptional64(dst []byte, n uint64) []byte {
 	if n == 0 {
 		return dst
@@ -202,8 +203,7 @@ func appendProposeReply(dst []byte, b *message.ProposeReply) []byte {
 	return dst
 }
 
-// decodeBody reads a body. The arguments frames and term are the bytes after the head, and the
-// message's term.
+// decodeBody decodes the body of a message of the given kind and term. frames is the bytes after the message's head.
 func decodeBody(kind byte, body, frames []byte, term raft.Term) (raft.Body, error) {
 	if kind == kindAppendEntries {
 		return decodeAppendEntries(body, frames, term)
@@ -292,7 +292,7 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 	last := a.Prev
 	for i := range a.Entries {
 		e, n, err := raft.DecodeFrame(frames)
-		if errors.Is(err, raft.ErrFormat) { // nobody may send what its receiver does not understand
+		if errors.Is(err, raft.ErrFormat) { // a sender must never use an entry kind that the receiver does not understand
 			return nil, corrupt("entry after %v is of an unknown kind", last)
 		}
 		if err != nil {
@@ -405,8 +405,8 @@ func (r *reader) number() uint64 {
 func (r *reader) term() raft.Term   { return raft.Term(r.number()) }
 func (r *reader) index() raft.Index { return raft.Index(r.number()) }
 
-// count reads the number of items that follow, each of at least size bytes. It is never more than
-// the buffer has room for.
+// count reads the number of items that follow, each of at least size bytes. It sets r.bad if that many items can't
+// fit into the remaining bytes.
 func (r *reader) count(size int) int {
 	n := int(r.uint32())
 	if n < 0 || n > len(r.b)/size {

@@ -9,18 +9,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Limits of a control message's body, so that a hostile one does not cost much time. An
-// InstallSnapshot and Members have a configuration.
+// These constants limit the size of a msgpack body, so that a hostile message can't take long to decode.
+// maxInstallBytes applies to InstallSnapshot and Members, which contain a configuration.
 const (
 	maxControlBytes = 512
-	maxReportBytes  = 8 << 10 // it has labels and a schema
+	maxReportBytes  = 8 << 10 // a Report contains labels and a schema
 	maxInstallBytes = 64 << 10
 
-	maxFiles = 1 << 20 // of a snapshot
+	maxFiles = 1 << 20 // limits the number of files in a snapshot
 )
 
-// The control bodies as msgpack maps. Fields may be added: earlier releases ignore them, and don't
-// send them. The name of a field is never reused.
+// The wire types below are the msgpack maps of the control messages. Fields may be added: earlier releases ignore
+// them, and don't send them. The name of a field is never reused.
 type wireRequestVote struct {
 	Pre       bool   `codec:"pre,omitempty"`
 	Transfer  bool   `codec:"transfer,omitempty"`
@@ -49,7 +49,7 @@ type wireTimeoutNow struct {
 type wireAskMembers struct {
 	Newest uint64 `codec:"newest,omitempty"`
 	Addr   string `codec:"addr,omitempty"`
-	Locate uint64 `codec:"locate,omitempty"` // not 0: the message is a Locate with this ID
+	Locate uint64 `codec:"locate,omitempty"` // if not 0, the message is a Locate with this ID
 }
 
 type wireHello struct {
@@ -289,8 +289,9 @@ func decodeInstallSnapshot(body []byte) (raft.Body, error) {
 	}}, nil
 }
 
-// decodeMap reads body, one msgpack map, into w, and checks the terms and indexes. The codec alone
-// would also accept an array or nil for a struct, and ignore bytes after it.
+// decodeMap decodes body, which must be exactly one msgpack map, into w. It then checks that the given terms and
+// indexes are below maxNumber. The codec alone would also accept an array or nil for a struct, and ignore trailing
+// bytes.
 func decodeMap(body []byte, w any, numbers ...*uint64) error {
 	return decodeMapUpTo(maxControlBytes, body, w, numbers...)
 }

@@ -10,23 +10,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The extension of a message holds the fields that were added after revision 0: a list of numbers
-// for the envelope, and one for a binary body. A list is a uint8 length and that many bytes of
-// varints. Lists grow at their ends. A reader ignores numbers that it does not know, and takes
-// missing ones for 0.
+// The extension of a message carries the fields that were added after protocol revision 0. It has one list of numbers
+// for the envelope, and one for a binary body. A list is a uint8 length and that many bytes of varints. New fields
+// are added at the end of a list. A receiver ignores numbers that it does not know, and treats missing numbers as 0.
 //
-// Readers of revision 0 ignore unknown keys, so a map always has the extension, under its first
-// key. They refuse a longer binary body, so that is extended only for a reader that has said that
-// it understands it. Until then flagExtensible says so of the sender.
+// Receivers of revision 0 ignore unknown keys, so a msgpack body always carries the extension, under its first key.
+// They reject a longer binary body, so a binary body is extended only once the receiver has announced that it
+// understands extensions. Until then, the sender sets flagExtensible to announce that it understands them itself.
 const (
-	flagExtensible = 128 // of appends, heartbeats and their replies
+	flagExtensible = 128 // set in the flags of an AppendEntries, a Heartbeat, or their replies
 
-	extensionKey = "\xa3ext\xc4" // in msgpack: the key, and the type of its value
+	extensionKey = "\xa3ext\xc4" // the msgpack encoding of the key "ext", and the type byte of its value
 	// extensionRoom is enough for the extension of any message, so that it can be built on the stack.
 	extensionRoom = 160
 )
 
-// envelopeFields lists the fields of the envelope.
+// envelopeFields encodes or decodes the envelope's part of the extension, depending on f.reading.
 func envelopeFields(f *fields, e *envelope.Envelope) {
 	field(f, &e.Understands)
 	field(f, &e.Revision)
@@ -39,7 +38,7 @@ func envelopeFields(f *fields, e *envelope.Envelope) {
 	}
 }
 
-// bodyFields lists the fields that binary bodies have gained.
+// bodyFields encodes or decodes the fields that were added to binary bodies after revision 0, depending on f.reading.
 func bodyFields(f *fields, body raft.Body) {
 	switch b := body.(type) {
 	case *message.Propose:
@@ -63,10 +62,11 @@ func bodyFields(f *fields, body raft.Body) {
 	}
 }
 
-// fields writes a list of numbers, or reads one, so that each list is spelled out once.
+// fields either encodes or decodes a list of numbers, so that one function can define the order of fields for both
+// directions.
 type fields struct {
 	out     [extensionRoom]byte
-	n       int // bytes of out
+	n       int // the number of bytes used in out
 	in      []byte
 	reading bool
 	bad     bool
@@ -97,7 +97,7 @@ func (f *fields) flag(v *bool) {
 	}
 }
 
-// write returns the extension of a message. It stays in f.
+// write encodes and returns the extension of m. The result refers to f.out.
 func (f *fields) write(m *raft.Message) []byte {
 	f.n = 1
 	envelopeFields(f, &m.Envelope)
@@ -115,8 +115,8 @@ func isBinary(kind byte) bool {
 	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply
 }
 
-// appendExtended appends the body of a message with as much of its extension as the reader can
-// take, and returns the kind of the result.
+// appendExtended appends the body of m with as much of its extension as the receiver understands. It returns the kind
+// to put into the message's head.
 func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
 	var f fields
 	kind, start := kindOf(m.Body), len(dst)
@@ -132,7 +132,7 @@ func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
 		extension := f.write(m)
 		pair := append(make([]byte, 0, extensionRoom), extensionKey...)
 		pair = append(append(pair, byte(len(extension))), extension...)
-		dst[start]++ // the number of keys: no map has more than 14 others
+		dst[start]++ // increment the key count of the msgpack fixmap; no body has more than 14 other keys
 		dst = slices.Insert(dst, start+1, pair...)
 	}
 	return dst, kind
@@ -150,7 +150,7 @@ func extensionBytes(m *raft.Message) int {
 	return 0
 }
 
-// decodeExtended reads what appendExtended wrote into m. The frames are the bytes after the head.
+// decodeExtended decodes the output of appendExtended into m. frames is the bytes after the message's head.
 func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error) {
 	var r reader
 	var ofEnvelope, ofBody []byte
@@ -162,7 +162,7 @@ func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error)
 		body = r.b
 	case len(body) == 0:
 	case hasFlags(kind) && body[0]&flagExtensible != 0:
-		m.Envelope.Understands = envelope.Revision1 // at least
+		m.Envelope.Understands = envelope.Revision1 // a lower bound, since the flag carries no number
 	case !isBinary(kind) && bytes.HasPrefix(body[1:], []byte(extensionKey)):
 		r.b = body[1+len(extensionKey):]
 		r.b = r.list()

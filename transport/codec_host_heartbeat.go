@@ -10,7 +10,7 @@ import (
 
 const (
 	bucketsBytes          = 4 * message.DigestBuckets
-	maxHostHeartbeatBytes = 4 << 10 // it has buckets, and room for fields of later releases
+	maxHostHeartbeatBytes = 4 << 10 // leaves space for the buckets, and for fields of later releases
 )
 
 type wireHostHeartbeat struct {
@@ -73,8 +73,8 @@ func decodeHostHeartbeat(body []byte) (raft.Body, error) {
 	return b, nil
 }
 
-// supportFields continues the list of a heartbeat or its reply. Members outside Hosts leave it out,
-// unless more follows.
+// supportFields encodes or decodes the Support in the extension of a heartbeat or its reply. A member that is not in
+// a Host omits these fields, unless other fields follow them.
 func supportFields(f *fields, b *message.Support, moreFollows bool) {
 	if b.Run == 0 && !f.reading && !moreFollows {
 		return

@@ -27,7 +27,7 @@ type Call struct {
 	Into    []byte // see Request.ReplyBuffer
 }
 
-// Sizer tells the size of the largest message that a transport carries.
+// Sizer reports the size of the largest message that a transport carries.
 //
 // Deprecated: Every [Transport] has this method.
 type Sizer interface{ MaxMessageBytes() int }
@@ -43,13 +43,13 @@ type Releaser interface{ Release(reply []byte) }
 // Deprecated: Use [Registry.StreamBroken].
 func (r *Registry) Broken(from raft.PeerID) { r.StreamBroken(from) }
 
-// fetchServer is the earlier form of [Server]. Handlers with it still compile, so they must still
-// be called.
+// fetchServer is the earlier form of [Server]. Handlers that implement it still compile, so they must still be
+// called.
 type fetchServer interface {
 	Serve(ctx context.Context, from raft.PeerID, request []byte) ([]byte, error)
 }
 
-// serverOf returns the server of a handler, of either form.
+// serverOf returns h as a Server, if h implements either Server or fetchServer.
 func serverOf(h Handler) (Server, bool) {
 	if old, ok := h.(fetchServer); ok {
 		return adaptedServer{old}, true

@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// linkBytes is the most that is in flight on one link. Further messages are dropped.
+// linkBytes limits the bytes in flight on one link. Further messages are dropped.
 const linkBytes = 64 << 20
 
 // endpoint is one process's transport on a [Network].
@@ -20,13 +20,13 @@ type endpoint struct {
 	Registry
 	net    *Network
 	addr   string
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // links, and calls in progress
+	wg     sync.WaitGroup // counts the goroutines of links, and the calls in progress
 
 	linksMu sync.Mutex
 	closed  bool
-	links   map[string]*link // by the address that they lead to
+	links   map[string]*link // by destination address
 }
 
 // MaxMessageBytes implements [Transport].
@@ -104,15 +104,15 @@ func (e *endpoint) link(addr string) *link {
 type link struct {
 	net   *Network
 	route route
-	wake  chan struct{} // capacity 1: something changed
+	wake  chan struct{} // wakes run after a change
 
 	mu       sync.Mutex
 	inFlight parcels
-	bytes    int       // of inFlight
-	seq      uint64    // of the last message
-	last     time.Time // when the last message that keeps its place arrives
+	bytes    int       // the total size of inFlight
+	seq      uint64    // the sequence number of the last message pushed
+	last     time.Time // the arrival time of the last message that is not reordered
 	senders  map[raft.PeerID]bool
-	broken   bool // and the receiver has not been notified yet
+	broken   bool // the link broke, and the receiver has not been notified yet
 }
 
 func (l *link) signal() {
@@ -122,7 +122,7 @@ func (l *link) signal() {
 	}
 }
 
-// breakOff drops everything in flight. The receiver is notified after it got what had arrived.
+// breakOff drops all messages in flight. The receiver is notified of the break after any delivery in progress.
 func (l *link) breakOff() {
 	l.mu.Lock()
 	l.net.stats.dropped.Add(uint64(len(l.inFlight)))
@@ -172,8 +172,8 @@ func (l *link) push(now time.Time, from raft.PeerID, b []byte, c delivery) {
 	heap.Push(&l.inFlight, parcel{due, l.seq, b})
 }
 
-// take returns what has arrived by now, in order of arrival, and how long it takes until the next
-// message arrives; that is negative if none is in flight.
+// take removes and returns the messages that have arrived by now, in order of arrival. It also returns the time until
+// the next arrival, which is negative if no message is in flight.
 func (l *link) take(now time.Time) (arrived [][]byte, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,7 +200,7 @@ func (l *link) run(done <-chan struct{}) {
 			l.deliver(arrived)
 			continue
 		}
-		// An idle link leaves no timer behind: in a synctest bubble it would move the clock.
+		// Stop the timer of an idle link, because a pending timer would advance the clock of a synctest bubble.
 		timer.Stop()
 		if wait >= 0 {
 			timer.Reset(wait)

@@ -12,7 +12,7 @@ const maxKnownSenders = 4096
 // encodedIDs are the ids in the head of a message, not validated yet.
 type encodedIDs struct{ cluster, group, from, to []byte }
 
-// copyTo validates the ids and puts them into m. They share one string, to allocate once.
+// copyTo validates the ids and stores them in m. They share one string, so that only one allocation is needed.
 func (ids *encodedIDs) copyTo(m *raft.Message, forAnybody bool) error {
 	all := string(ids.cluster) + string(ids.group) + string(ids.from) + string(ids.to)
 	next := func(id []byte) (s string) {
@@ -28,12 +28,12 @@ func (ids *encodedIDs) copyTo(m *raft.Message, forAnybody bool) error {
 	return err
 }
 
-// Decode is [Decode], but cheaper: a message for a registered member shares its ids with earlier
-// ones, so they are neither allocated nor validated again.
+// Decode is like the function [Decode], but cheaper: a message for a registered member shares its id strings with
+// earlier messages, so they are neither allocated nor validated again.
 func (r *Registry) Decode(b []byte) (raft.Message, error) { return decode(b, r) }
 
-// lookUp puts the ids into m if they are those of a registered member and a valid sender. r may be
-// nil.
+// lookUp stores interned copies of the ids in m, and returns true, if they name a registered member and a valid
+// sender. r may be nil.
 func (r *Registry) lookUp(ids *encodedIDs, m *raft.Message) bool {
 	if r == nil {
 		return false

@@ -19,8 +19,8 @@ import (
 //	network.Partition([]string{"n1:7000"}) // n1 is alone
 //	network.Heal()
 //
-// The same seed and the same messages on a link bring the same faults. Delays take real time, or in
-// a testing/synctest bubble the bubble's. All methods may be called concurrently.
+// The same seed and the same messages on a link produce the same faults. Delays use real time, or the virtual time of
+// a testing/synctest bubble. All methods may be called concurrently.
 type Network struct {
 	seed  uint64
 	stats struct{ sent, delivered, dropped, refused atomic.Uint64 }
@@ -29,13 +29,14 @@ type Network struct {
 	endpoints map[string]*endpoint
 	links     map[route]Link
 	rngs      map[stream]*rand.Rand
-	sides     map[string]int // of a partition, from 1; addresses that are not in it are on side 0
+	sides     map[string]int // each address's side of the partition; unlisted addresses are on side 0
 }
 
 // route is one direction between two addresses.
 type route struct{ from, to string }
 
-// stream has random numbers of its own: calls must not change what happens to messages.
+// stream identifies a sequence of random numbers. Calls and messages on a route have separate sequences, so that
+// calls don't change which messages are affected by faults.
 type stream struct {
 	route
 	calls bool
@@ -47,18 +48,18 @@ type stream struct {
 type Link struct {
 	Drop      float64
 	Duplicate float64
-	Reorder   float64 // the message is held back, so that later ones overtake it
+	Reorder   float64 // a reordered message is delayed, so that later messages overtake it
 	DelayMin  time.Duration
-	DelayMax  time.Duration // delays are uniform between the two, and keep the order
-	Cut       bool          // nothing arrives, not even what is in flight
+	DelayMax  time.Duration // delays are uniform from DelayMin to DelayMax, and preserve the order
+	Cut       bool          // all messages are lost, including those in flight
 }
 
 // NetworkStats counts messages.
 type NetworkStats struct {
-	Sent      uint64 // passed to Send
-	Delivered uint64 // reached a handler
-	Dropped   uint64 // lost by chance, a cut link, a partition, a full queue or a closed receiver
-	Refused   uint64 // did not decode, or the receiver does not run the member
+	Sent      uint64 // messages passed to Send
+	Delivered uint64 // messages that reached a handler
+	Dropped   uint64 // messages lost to Link.Drop, a cut link, a partition, a full queue or a closed receiver
+	Refused   uint64 // messages that did not decode, or were for a member that the receiver does not run
 }
 
 // NewNetwork returns a network without faults.
@@ -71,8 +72,8 @@ func NewNetwork(seed uint64) *Network {
 	}
 }
 
-// Transport returns the transport of the process at addr, a host and a port. It returns the same
-// one until that is closed, and then a new one, as for a process that was restarted.
+// Transport returns the transport of the process at addr, a host and a port. Repeated calls return the same transport
+// until it is closed, and then a new one, as for a restarted process.
 func (n *Network) Transport(addr string) Transport {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -152,9 +153,9 @@ type delivery struct {
 	reordered bool
 }
 
-// draw decides what happens to the next message of a stream. It returns a delivery for each copy,
-// and none for a dropped message. It draws the same number of random numbers for every message, so
-// that one kind of fault does not change the chance of another.
+// draw randomly decides the fate of the next message of a stream. It returns one delivery for each copy, and none for
+// a dropped message. It consumes the same amount of random numbers for every message, so that enabling one kind of
+// fault does not change where the others occur.
 func (n *Network) draw(s stream) []delivery {
 	n.mu.Lock()
 	defer n.mu.Unlock()

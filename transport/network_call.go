@@ -34,7 +34,7 @@ func (e *endpoint) Call(ctx context.Context, addr string, r *Request) ([]byte, e
 	return nil, fmt.Errorf("transport: call %s: %w", addr, err)
 }
 
-// enter begins a call; wg.Done ends it, and Close waits for that. It returns false once the
+// enter registers a call that Close must wait for. The caller ends it with e.wg.Done. enter returns false once the
 // endpoint is closed.
 func (e *endpoint) enter() bool {
 	e.linksMu.Lock()

@@ -20,8 +20,8 @@ type Registry struct {
 	pinned   bool
 	cluster  string
 	members  map[raft.GroupID]*registration
-	watchers map[raft.GroupID]*registration // those members that watch streams
-	senders  map[raft.PeerID]raft.PeerID    // see lookUp
+	watchers map[raft.GroupID]*registration // the members whose handlers implement one of the watcher interfaces
+	senders  map[raft.PeerID]raft.PeerID    // interned sender ids; see lookUp
 }
 
 type registration struct {
@@ -29,18 +29,18 @@ type registration struct {
 	handler  Handler
 	requests requestCounts
 
-	// Receive and the watchers are called with mu held for reading, and ended is set with it held for
-	// writing. So when end has the lock, no call is in progress, and none will begin.
+	// mu is held for reading during calls of Receive and of the watcher methods, and for writing while ended is set.
+	// Once end has the lock, no such call is in progress, and none will begin.
 	mu    sync.RWMutex
 	ended bool
 
-	serving sync.WaitGroup  // calls of the handler's Serve; none begins once ended is set
-	ctx     context.Context // of those calls
+	serving sync.WaitGroup  // counts calls of the handler's Serve; none begins once ended is set
+	ctx     context.Context // canceled by end, to stop the calls of Serve
 	cancel  context.CancelFunc
 }
 
-// Pin sets the cluster that all members must belong to. Without it the first member registered
-// sets it. An error wraps [raft.ErrWrongCluster]: the registry is pinned to another cluster.
+// Pin sets the cluster that all members must belong to. By default, the first registered member sets it. The error
+// wraps [raft.ErrWrongCluster] if the registry is already pinned to another cluster.
 func (r *Registry) Pin(cluster string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +124,7 @@ func (r *Registry) Close() {
 	}
 }
 
-// end returns when the handler will not be called again.
+// end stops all calls of the handler, and waits for those in progress.
 func (reg *registration) end() {
 	reg.mu.Lock()
 	reg.ended = true
@@ -133,8 +133,8 @@ func (reg *registration) end() {
 	reg.serving.Wait()
 }
 
-// Deliver hands messages to the members that they are addressed to, in order. It returns how many
-// it refused because this process does not run the member: another cluster, group or peer id.
+// Deliver passes messages to the handlers of the members that they are addressed to, in order. It returns how many
+// messages it rejected because their cluster, group or receiver is not that of a registered member.
 func (r *Registry) Deliver(msgs []raft.Message) (refused int) {
 	for len(msgs) > 0 {
 		to := receiverOf(&msgs[0])

@@ -15,30 +15,30 @@ import (
 const (
 	// MaxRequestBytes is the size of the largest request body.
 	MaxRequestBytes = 64 << 10
-	// MaxConcurrentRequests is how many requests of one kind a member serves at once, each until its
-	// reply has been sent. It is also how many requests for snapshots a whole process serves at once;
-	// of each other kind that serves 1,024. More are refused with [raft.ErrBusy].
+	// MaxConcurrentRequests is how many requests of one kind a member serves at once. A request counts until its
+	// reply has been sent. The same limit applies to the snapshot requests of a whole process; for each other kind, a
+	// process serves up to 1,024. Further requests fail with [raft.ErrBusy].
 	MaxConcurrentRequests = 16
 	// MaxCallTime bounds one call, whatever its context allows.
 	MaxCallTime = 30 * time.Second
 )
 
-// Errors of [Transport].Call, which wraps them. It also returns the error of its context,
-// [raft.ErrBusy] (try again later), [raft.ErrStopped] (the local transport was closed),
-// [raft.ErrWrongCluster], [raft.ErrTooLarge] and [raft.ErrCorrupt].
+// [Transport].Call wraps the following errors. It may also return the error of its context, [raft.ErrBusy] (try again
+// later), [raft.ErrStopped] (the local transport was closed), [raft.ErrWrongCluster], [raft.ErrTooLarge] and
+// [raft.ErrCorrupt].
 var (
-	// ErrUnreachable: no reply arrived. The peer may have received the request all the same. If the
-	// connection has broken while it carried the request, the error also wraps [io.ErrUnexpectedEOF].
+	// ErrUnreachable means that no reply arrived. The peer may still have received the request. If the connection
+	// broke while it carried the request, the error also wraps [io.ErrUnexpectedEOF].
 	ErrUnreachable = errors.New("peer unreachable")
-	// ErrNoMember: the process at that address does not run the member now.
+	// ErrNoMember means that the process at the address is not running the member now.
 	ErrNoMember = errors.New("no such member at this address")
-	// ErrNoServer: the member's handler is not a [Server].
+	// ErrNoServer means that the member's handler is not a [Server].
 	ErrNoServer = errors.New("member does not serve requests")
-	// ErrServe: the member's [Server] returned an error. Its text follows.
+	// ErrServe means that the member's [Server] returned an error, whose text is appended.
 	ErrServe = errors.New("peer failed to serve the request")
 )
 
-// Request is what one member asks another by [Transport].Call.
+// Request is a request from one member to another, which is sent with [Transport].Call.
 type Request struct {
 	Cluster string
 	Group   raft.GroupID
@@ -60,13 +60,13 @@ const (
 	SnapshotRequest RequestKind = iota
 	// AdminRequest asks the leader to change the membership or to transfer leadership.
 	AdminRequest
-	// JoinRequest is from a machine that looks for its group, see package autopilot. It knows only an
-	// address, so To may be empty: the request is then for whoever is registered for the group.
+	// JoinRequest comes from a process that is looking for its group; see package autopilot. That process knows only
+	// an address, so To may be empty. The request then goes to whichever member is registered for the group.
 	JoinRequest
 )
 
-// maxSmallRequests is how many requests of a kind with small replies a process serves at once.
-// They wait for their groups, and hold little memory meanwhile.
+// maxSmallRequests is how many admin requests, and how many join requests, a process serves at once. The limit is
+// high because they use little memory while they wait for their groups.
 const maxSmallRequests = 1024
 
 func (k RequestKind) processLimit() int32 {
@@ -89,13 +89,12 @@ func (r *Request) isFor(m Member) bool {
 	return r.Cluster == m.Cluster && (r.To == m.ID || r.To == "" && r.Kind == JoinRequest)
 }
 
-// MaxEncodedRequestBytes is the most that [EncodeRequest] returns.
+// MaxEncodedRequestBytes is the largest size of a result of [EncodeRequest].
 const MaxEncodedRequestBytes = minBytes + 4*raft.MaxIDBytes + MaxRequestBytes
 
 // EncodeRequest returns the request's encoding. An error wraps [raft.ErrTooLarge].
 func EncodeRequest(r *Request) ([]byte, error) {
-	// On the wire a request is a message in term 0, whose kind is kindRequest plus that of the
-	// request.
+	// A request is encoded like a message in term 0, whose kind is kindRequest plus r.Kind.
 	if len(r.Body) > MaxRequestBytes {
 		return nil, fmt.Errorf("%w: request of %d bytes, at most %d are allowed", raft.ErrTooLarge,
 			len(r.Body), MaxRequestBytes)
@@ -110,8 +109,8 @@ func EncodeRequest(r *Request) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(b, raft.Checksum(b)), nil
 }
 
-// DecodeRequest reads what [EncodeRequest] returned. The request's body stays in b. The errors are
-// those of [Decode].
+// DecodeRequest decodes the result of [EncodeRequest]. The request's body refers to b's memory. The errors are the
+// same as for [Decode].
 func DecodeRequest(b []byte) (Request, error) {
 	head, rest, err := decodeHead(b)
 	if err != nil {
@@ -134,8 +133,8 @@ func DecodeRequest(b []byte) (Request, error) {
 		Kind: RequestKind(kind - kindRequest), Body: body}, nil
 }
 
-// Serve has the handler of the receiving member answer a request, and passes the reply to send. The
-// errors are those of [Transport].Call, and send's.
+// Serve passes a request to the handler of the receiving member, and passes the reply to send. It returns the errors
+// described at [Transport].Call, or the error from send.
 //
 // The request counts against [MaxConcurrentRequests] until send returns, so send must wait, for a
 // limited time, until the peer has the reply. It must make sure that release is called when the
@@ -169,8 +168,8 @@ func (r *Registry) Serve(ctx context.Context, req *Request,
 	return send(reply, release)
 }
 
-// receiver returns the registration of the member that a request is for. It checks the cluster
-// first, so that a peer of another learns nothing about the members.
+// receiver returns the registration of the member that a request is for. It checks the cluster first, so that a peer
+// from another cluster learns nothing about the members.
 func (r *Registry) receiver(req *Request) (*registration, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -202,9 +201,9 @@ func (reg *registration) serve(ctx context.Context, server Server, req *Request)
 	return reply, release, nil
 }
 
-// enter begins a call of the handler's Serve; serving.Done ends it. It returns false once the
-// member is unregistered. It does not hold the lock during the call, which may take long: a waiting
-// Unregister would let no message pass.
+// enter registers a call of the handler's Serve, which the caller ends with reg.serving.Done. It returns false once
+// the member is unregistered. The lock is not held during Serve, which may take long: an Unregister that waited for
+// the lock would block the delivery of messages.
 func (reg *registration) enter() bool {
 	reg.mu.RLock()
 	defer reg.mu.RUnlock()

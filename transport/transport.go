@@ -1,7 +1,7 @@
 // Package transport connects the members of raft groups.
 //
-// To run members, choose a transport and pass it to them as node.Options.Transport: that of package
-// grpctransport or tcptransport for production, or one of a [Network] for tests.
+// To run members, choose a transport and pass it to them as node.Options.Transport. Use package grpctransport or
+// tcptransport in production, and a [Network] in tests.
 //
 // To write a transport of your own, implement [Transport]. [Encode] and [Decode] turn messages into
 // bytes and back, [EncodeRequest] and [DecodeRequest] do the same for requests, and a [Registry]
@@ -20,15 +20,15 @@ import (
 // lose, delay, duplicate and reorder messages, but never changes them. All methods may be called
 // concurrently.
 //
-// Members believe the From of messages and requests. In a network where not everybody is trusted,
-// the transport must verify that the sender is that member, and drop what is not.
+// Members trust the From field of messages and requests. On an untrusted network, the transport must authenticate the
+// sender, and drop anything whose From does not match.
 type Transport interface {
-	// Register makes h the receiver of everything that is sent to a member of this process. It fails
-	// if the group is registered already, if the member is of another cluster than those before it
-	// ([raft.ErrWrongCluster]), or if the transport is closed ([raft.ErrStopped]).
+	// Register makes h the receiver of everything that is sent to a member of this process. It fails if the group is
+	// already registered, if the member belongs to a different cluster than earlier members ([raft.ErrWrongCluster]),
+	// or if the transport is closed ([raft.ErrStopped]).
 	Register(m Member, h Handler) error
 
-	// Unregister undoes Register. The handler is not called after it has returned.
+	// Unregister undoes Register. The handler is not called after Unregister has returned.
 	Unregister(group raft.GroupID)
 
 	// Send queues messages for the process at addr. It never blocks: messages that can't be queued or
@@ -36,11 +36,11 @@ type Transport interface {
 	// Send has returned, but it does not keep the slice.
 	Send(addr string, msgs []raft.Message)
 
-	// Call sends a request to a member in the process at addr and returns the reply of its [Server].
-	// It blocks until then, until ctx ends, or for [MaxCallTime]; a peer known to be unreachable is an
-	// error at once. Calls run concurrently and never delay messages. The transport does not use the
-	// request after Call has returned; the reply belongs to the caller. See [ErrUnreachable] for the
-	// errors. After most of them the peer may have served the request all the same.
+	// Call sends a request to a member in the process at addr and returns the reply of its [Server]. It blocks until
+	// the reply arrives, ctx ends, or [MaxCallTime] has passed. It fails at once if the peer is known to be
+	// unreachable. Calls run concurrently and never delay messages. The transport does not use the request after Call
+	// has returned, and the reply belongs to the caller. See [ErrUnreachable] for the errors. After most errors, the
+	// peer may still have served the request.
 	Call(ctx context.Context, addr string, r *Request) (reply []byte, err error)
 
 	// MaxMessageBytes returns the size of the largest encoded message, and of the largest reply, that
@@ -86,58 +86,55 @@ type Server interface {
 	Serve(ctx context.Context, r *Request) (reply []byte, release func(), err error)
 }
 
-// Diagnoser is an optional interface of a [Transport]: it tells members what they report to
-// operators.
+// Diagnoser is an optional interface of a [Transport]. It supplies diagnostics that members report to operators.
 type Diagnoser interface {
 	// PeerError returns why there is no connection to an address, or nil if there is one, or the
 	// reason is not known.
 	PeerError(addr string) error
-	// CertificateExpires returns when the certificate of this process expires, if that is soon: if
-	// three quarters of its time have passed. Otherwise it returns zero.
+	// CertificateExpires returns the expiry time of this process's certificate once three quarters of its validity
+	// period have passed. Otherwise it returns the zero time.
 	CertificateExpires() time.Time
 }
 
-// Connector is an optional interface of a [Transport] that connects on demand. Followers say
-// nothing to each other until the leader fails, and then the election should not wait to connect.
+// Connector is an optional interface of a [Transport] that connects on demand. Followers exchange no messages until
+// the leader fails. Keeping them connected saves the election the time to connect.
 type Connector interface {
 	// KeepConnected makes the transport stay connected to the peers, until the next call for the group
 	// or until the group is unregistered. It must not block, nor keep the slice.
 	KeepConnected(group raft.GroupID, peers []raft.Peer)
 }
 
-// Foreign is an optional interface of a [Transport] that speaks the protocol of another Raft
-// library, so that members of both can form one group. Members then refuse at once what that
-// protocol can't express: commands on a follower, sessions, backups restored into the group, and
-// leases. Otherwise they would wait for an answer that never comes.
+// Foreign is an optional interface of a [Transport] that speaks the protocol of another Raft library, so that members
+// of both libraries can form one group. Members then immediately reject the operations that this protocol can't
+// express: commands submitted on a follower, sessions, backups restored into the group, and leases. Otherwise they
+// would wait for a reply that never comes.
 type Foreign interface {
 	// Library returns the name of the other library.
 	Library() string
-	// CheckPeer returns why the protocol can't describe that peer; nil: it can. No such peer becomes a
-	// member, because the configuration with it could not be sent.
+	// CheckPeer returns an error if the protocol can't represent p. Such a peer can't become a member, because a
+	// configuration that contains it could not be sent.
 	CheckPeer(p raft.Peer) error
 }
 
-// BreakWatcher is an optional interface of a [Handler]. The transport calls StreamBroken when the
-// connection that carried a peer's control messages has ended and no other has taken its place. The
-// member then suspects that the peer's process is gone. So a transport should first try a new
-// connection, and not call StreamBroken if the peer answers. The peer need not be a member of the
-// handler's group. StreamBroken must not block.
+// BreakWatcher is an optional interface of a [Handler]. The transport calls StreamBroken when the connection that
+// carried a peer's control messages has ended and has not been replaced. The member then suspects that the peer's
+// process is gone. So a transport should first try a new connection, and not call StreamBroken if the peer answers.
+// The peer need not be a member of the handler's group. StreamBroken must not block.
 type BreakWatcher interface {
 	StreamBroken(from raft.PeerID)
 }
 
-// ResetWatcher is an optional interface of a [Handler]. The transport calls StreamReset when the
-// connection that carried a peer's control messages has ended, before it tries a new one. It
-// explains why the peer is silent for some round trips. If the peer does not answer, a
-// [BreakWatcher] learns that next. StreamReset must not block.
+// ResetWatcher is an optional interface of a [Handler]. The transport calls StreamReset when the connection that
+// carried a peer's control messages has ended, before it tries a new connection. The member can then expect the peer
+// to be silent for a few round trips. If the peer does not answer, the transport next notifies any [BreakWatcher].
+// StreamReset must not block.
 type ResetWatcher interface {
 	StreamReset(from raft.PeerID)
 }
 
-// ProgressWatcher is an optional interface of a [Handler]. The transport calls Delivering a few
-// times a second while a peer receives more and more of a large message. So a member can tell a
-// slow link from one that carries no entries. The peer need not be a member of the handler's group.
-// Delivering must not block.
+// ProgressWatcher is an optional interface of a [Handler]. The transport calls Delivering a few times a second while
+// a large message to a peer is making progress. This lets a member distinguish a slow link from one that carries no
+// entries. The peer need not be a member of the handler's group. Delivering must not block.
 type ProgressWatcher interface {
 	Delivering(to raft.PeerID)
 }

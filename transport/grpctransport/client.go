@@ -20,10 +20,10 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// carrier is a [mesh.Carrier].
+// carrier implements [mesh.Carrier] with gRPC.
 type carrier struct{ o *options }
 
-// dial returns a new connection to the peer. The application's options come last, so they win.
+// dial returns a new connection to the peer. The application's dial options come last, so they override the defaults.
 func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	o := c.o
 	opts := []grpc.DialOption{
@@ -62,7 +62,7 @@ func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Heade
 	return s, greeting(s.Context(), header), nil
 }
 
-// outStream is a [mesh.OutStream].
+// outStream implements [mesh.OutStream], the sending end of a message stream.
 type outStream struct {
 	grpc.ClientStream
 	cc *grpc.ClientConn
@@ -78,7 +78,7 @@ func (s *outStream) open(ctx context.Context, o *options) (header metadata.MD, e
 	if header, err = s.Header(); err != nil || mesh.Header(header).IsHello() {
 		return header, err
 	}
-	if err := s.Receive(new(mesh.Incoming)); err != nil { // refused: the status has the reason
+	if err := s.Receive(new(mesh.Incoming)); err != nil { // the peer rejected the stream, and its status has the reason
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: the peer did not answer the handshake", raft.ErrCorrupt)
@@ -100,7 +100,8 @@ func (s *outStream) Receive(f *mesh.Incoming) error {
 
 func (s *outStream) Close() { _ = s.cc.Close() }
 
-// callReadBytes is the size of one read. Large replies take few of them.
+// callReadBytes is the read buffer size of the connection for calls. It is large so that large replies need few
+// reads.
 const callReadBytes = 256 << 10
 
 func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error) {
@@ -108,7 +109,7 @@ func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error
 	return &caller{c.o, cc, metadata.MD(hello)}, err
 }
 
-// caller is a [mesh.Caller].
+// caller implements [mesh.Caller], the connection for calls to one peer.
 type caller struct {
 	o     *options
 	cc    *grpc.ClientConn
@@ -127,7 +128,7 @@ func (c *caller) Call(ctx context.Context, wire, buffer []byte) ([]byte, mesh.Gr
 		decoded := decodeRefusal(err, trailer)
 		if decoded == err && status.Code(err) == codes.Unavailable {
 			decoded = fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
-			if p.Addr != nil { // the request has had a connection
+			if p.Addr != nil { // a connection was established, so the peer may have received the request
 				decoded = fmt.Errorf("%w: %w", decoded, io.ErrUnexpectedEOF)
 			}
 		}

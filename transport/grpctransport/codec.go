@@ -58,11 +58,11 @@ type replyIn struct{ buffer, reply []byte }
 // transport's own server can use it for health checks, too.
 type codec struct{}
 
-// An application's server finds the codec by its name. Forcing it on that server would disable all
-// other codecs, and gRPC allows registering only during initialization.
+// Register the codec globally, so that an application's server finds it by name. Forcing the codec on that server
+// would disable all other codecs, and gRPC allows registration only during initialization.
 func init() { encoding.RegisterCodecV2(codec{}) }
 
-// callCodec makes a client's stream use the codec, serverCodec a server.
+// callCodec and serverCodec return the options that force the codec on a client's call and on a server.
 func callCodec() grpc.CallOption     { return grpc.ForceCodecV2(codec{}) }
 func serverCodec() grpc.ServerOption { return grpc.ForceServerCodecV2(codec{}) }
 
@@ -99,8 +99,8 @@ func encodeFrame(f *mesh.Outgoing) mem.Buffer {
 	return mem.NewBuffer(buf, &frames)
 }
 
-// frames keeps the buffers of sent frames for the next ones. gRPC's own pool has no size between
-// 32 KiB and 1 MiB, and clears each buffer before it is used again.
+// frames pools the buffers of sent frames. gRPC's own pool has no size between 32 KiB and 1 MiB, and clears each
+// buffer before reusing it.
 var frames mesh.Buffers
 
 // Unmarshal reads a frame. It copies each message once, into memory of its own.

@@ -11,7 +11,8 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// clientCredentials get the TLS configuration for each connection, if there is one.
+// clientCredentials fetch the current TLS configuration from source for each new connection. If source is nil, they
+// use no TLS.
 type clientCredentials struct {
 	credentials.TransportCredentials
 	source mesh.TLSSource

@@ -22,7 +22,6 @@
 // A stream that moves no bytes for three seconds is replaced. When a peer's stream ends, members
 // suspect that peer only if it does not answer a new connection.
 //
-// Before a stream carries anything, its two ends compare certificates, wire version and cluster.
-// What a client can use up before that, and a peer after it, is bounded: connections, memory and
-// time.
+// Before a stream carries any message, its two ends check certificates, wire version and cluster. The connections,
+// memory and time that a client can consume are limited, both before and after this handshake.
 package grpctransport

@@ -15,7 +15,8 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// keyRefused is the trailer with the reason of a refusal, which tells it from an error of gRPC.
+// keyRefused is the trailer key for the reason why a peer rejected a stream or call. Its presence distinguishes a
+// rejection from an error of gRPC itself.
 const keyRefused = "jraft-refused"
 
 var refusalCodes = map[string]codes.Code{
@@ -30,7 +31,7 @@ var refusalCodes = map[string]codes.Code{
 	"failed":   codes.Unknown,
 }
 
-// refuse returns the status for an error, and sets the trailer from which the peer knows the error.
+// refuse converts cause to a gRPC status, and sets the trailer from which the peer can reconstruct the error.
 func refuse(ctx context.Context, cause error) error {
 	reason, text := mesh.EncodeRefusal(cause)
 	switch {
@@ -53,7 +54,7 @@ func decodeRefusal(err error, trailer metadata.MD) error {
 	return err
 }
 
-// greeting returns what the peer of a stream or call has shown.
+// greeting returns the header and the TLS state that the peer of a stream or call presented.
 func greeting(ctx context.Context, md metadata.MD) mesh.Greeting {
 	g := mesh.Greeting{Header: mesh.Header(md)}
 	if p, ok := grpcpeer.FromContext(ctx); ok {
@@ -64,7 +65,7 @@ func greeting(ctx context.Context, md metadata.MD) mesh.Greeting {
 	return g
 }
 
-// authenticate checks the peer of a stream or call. An error is the status to answer with.
+// authenticate checks the peer of a stream or call. Any error is a gRPC status to return to the peer.
 func (t *Transport) authenticate(stream grpc.ServerStream) (*mesh.Remote, error) {
 	if err := t.checkServer(stream); err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// callBytes is the size of a health check on the wire, with its headers.
+// callBytes is the assumed size of a health check on the wire, including its headers.
 const callBytes = 256
 
 // healthDesc returns the standard health service, with two additions: it authenticates the client
@@ -42,8 +42,7 @@ func (t *Transport) healthDesc() *grpc.ServiceDesc {
 	return &d
 }
 
-// authorizeHealth refuses clients whose certificate does not name a member, unless
-// [WithOpenHealth].
+// authorizeHealth rejects clients whose certificate does not name a member, unless [WithOpenHealth] is set.
 func (t *Transport) authorizeHealth(ctx context.Context) error {
 	if t.o.shared.TLS == nil || t.o.openHealth {
 		return nil

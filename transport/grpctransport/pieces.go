@@ -10,17 +10,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// gRPC shows nothing of a message until all of it has arrived, so a large one on a slow link looks
-// like a dead connection. A large frame therefore travels in pieces, which the receiver confirms.
-// Unlike a count of bytes at the socket, that holds from end to end, through any proxy.
+// gRPC delivers a message only once all of it has arrived, so a large message on a slow link looks like a dead
+// connection. A large frame is therefore sent in pieces, which the receiver acknowledges. Unlike counting bytes at
+// the socket, this measures progress from end to end, through any proxy.
 
-// pieceBytes is the size of each piece but the last. With its heads it fits two frames of HTTP/2.
+// pieceBytes is the size of each piece but the last. A piece and its headers fit into two HTTP/2 frames.
 const pieceBytes = mesh.LargeBytes
 
-// Flags of a frame.
+// These frame flags are specific to this transport. Package mesh defines the others.
 const (
-	flagPiece     = 8  // instead of messages, this has a piece of a larger frame
-	flagLastPiece = 16 // with flagPiece
+	flagPiece     = 8  // the frame contains a piece of a larger frame instead of messages
+	flagLastPiece = 16 // set together with flagPiece on the final piece
 )
 
 // piece is a part of an encoded frame, to be sent.
@@ -48,12 +48,12 @@ func (p *piece) encode() mem.BufferSlice {
 	return mem.BufferSlice{mem.SliceBuffer{mesh.FrameVersion, flags}, p.frame.Slice(p.start, end)}
 }
 
-// assembly receives the frames of a stream, whole or in pieces.
+// assembly receives the frames of a stream, and reassembles those that arrive in pieces.
 type assembly struct {
 	frame  *mesh.Incoming
 	reader mem.Reader
-	pieces mem.BufferSlice // of a frame that is not complete yet
-	kept   int             // bytes in pieces
+	pieces mem.BufferSlice // the pieces of the current frame received so far
+	kept   int             // the total size of pieces
 }
 
 func (a *assembly) isPartial() bool { return len(a.pieces) > 0 }
@@ -89,8 +89,8 @@ func (a *assembly) decode(data mem.BufferSlice) error {
 	return a.frame.Decode(&a.reader, data.Len())
 }
 
-// keep appends a piece without its head. It copies only one that came in more than the usual two
-// buffers, which would hold more memory than they have data.
+// keep appends a piece, without its header, to a.pieces. It normally retains gRPC's buffers. It copies a piece that
+// arrived in more than the usual two buffers, which would pin more memory than they have data.
 func (a *assembly) keep(data mem.BufferSlice) {
 	if len(data) > 2 || data[0].Len() <= mesh.FrameHeadBytes {
 		data = mem.BufferSlice{data.MaterializeToBuffer(mem.DefaultBufferPool())}

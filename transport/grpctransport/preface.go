@@ -9,9 +9,8 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// sniffingCredentials are the credentials of the transport's own server. They look at the first
-// bytes of each connection, and log what is wrong: gRPC closes connections that it can't read
-// without a word.
+// sniffingCredentials are the credentials of the transport's own server. They inspect the first bytes of each
+// connection and log any problem, because gRPC silently closes connections that it can't parse.
 type sniffingCredentials struct {
 	credentials.TransportCredentials
 	t *Transport
@@ -33,13 +32,13 @@ func (d sniffingCredentials) Clone() credentials.TransportCredentials {
 	return sniffingCredentials{d.TransportCredentials.Clone(), d.t}
 }
 
-// sniffedConn compares the first bytes of a connection with the preface of HTTP/2, and counts all
-// others until gRPC has made a complete message of them.
+// sniffedConn checks that a connection begins with the HTTP/2 preface. It counts all later bytes as pending until
+// gRPC has assembled a complete message from them.
 type sniffedConn struct {
 	net.Conn
 	t    *Transport
 	in   *mesh.Conn
-	seen int // bytes of the preface that were checked; only the reader uses it
+	seen int // how many bytes of the preface have been checked; used only by Read
 }
 
 // Read implements [net.Conn]. It fails at the first wrong byte, where gRPC would wait for more.
@@ -63,10 +62,10 @@ func (c *sniffedConn) Read(b []byte) (int, error) {
 	return n, problem
 }
 
-// dialedConn recognizes a peer that runs tcptransport. gRPC would report a frame that is too large.
+// dialedConn detects a peer that runs tcptransport, for which gRPC would only report a frame that is too large.
 type dialedConn struct {
 	net.Conn
-	checked bool // only the reader uses it
+	checked bool // the first bytes have been checked; used only by Read
 }
 
 // Read implements [net.Conn].

@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// serveCall is the receiving side of [Transport.Call]. On the wire the call is unary. Here it is a
-// stream, because gRPC reports of a stream when its reply has been sent.
+// serveCall is the receiving side of [Transport.Call]. The call is unary on the wire, but is handled as a stream,
+// because only then can the handler wait until gRPC has sent the reply.
 func (t *Transport) serveCall(stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	r, err := t.authenticate(stream)
@@ -49,7 +49,7 @@ func (t *Transport) sendReply(ctx context.Context, stream grpc.ServerStream, r *
 	case <-ctx.Done():
 	}
 	if stream.Context().Err() == nil && t.mesh.Context().Err() == nil {
-		t.connOf(ctx).Abort() // else gRPC would keep the reply for as long as the connection lasts
+		t.connOf(ctx).Abort() // otherwise gRPC would retain the reply for as long as the connection lasts
 	}
 	return status.Error(codes.DeadlineExceeded, "the reply was not read in time")
 }

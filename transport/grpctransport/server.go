@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// The names on the wire.
+// These are the gRPC service and method names on the wire.
 const (
 	serviceName  = "jraft.Transport"
 	streamName   = "Stream"
@@ -67,7 +67,7 @@ func (t *Transport) serve(stream grpc.ServerStream) error {
 	return refuse(stream.Context(), err)
 }
 
-// connOf returns the connection of a stream or call; nil on an application's server.
+// connOf returns the connection of a stream or call, or nil if the server belongs to the application.
 func (t *Transport) connOf(ctx context.Context) *mesh.Conn {
 	if p, ok := grpcpeer.FromContext(ctx); ok && t.o.server == nil {
 		return t.mesh.ConnFrom(p.Addr)
@@ -75,7 +75,7 @@ func (t *Transport) connOf(ctx context.Context) *mesh.Conn {
 	return nil
 }
 
-// inStream is a [mesh.InStream].
+// inStream implements [mesh.InStream], the receiving end of a message stream.
 type inStream struct {
 	stream   grpc.ServerStream
 	assembly assembly

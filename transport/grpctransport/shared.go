@@ -19,8 +19,8 @@ import (
 //	t.Close()        // ends raft's streams and closes the listener
 //	s.GracefulStop() // finishes the application's calls
 //
-// If GracefulStop comes first, raft's streams stay for five seconds, so that calls in progress can
-// finish. Then they end, and the member hears nobody any longer.
+// If GracefulStop comes first, raft's streams stay open for five seconds, so that calls in progress can finish. After
+// that, the member receives no more messages.
 //
 // If the server was not created with ServerOptions, each stream is refused, with a warning in the
 // log of both sides.
@@ -47,8 +47,8 @@ func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
 	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
 }
 
-// prepared is a key in the context of raft's streams on a server that has [ServerOptions]. Another
-// server would seem to work, until the first large message.
+// prepared is a context key that marks raft's streams on a server created with [ServerOptions]. It is checked because
+// a server without those options would seem to work until the first large message.
 type prepared struct{}
 
 func markPrepared(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
@@ -84,8 +84,8 @@ func (t *Transport) checkServer(stream grpc.ServerStream) error {
 	return err
 }
 
-// sharedListener is the listener of an application's server. That it is closed is the only sign
-// that the server stops.
+// sharedListener is the listener of an application's server. It calls onClose when it is closed, which is the only
+// sign that the server is stopping.
 type sharedListener struct {
 	net.Listener
 	onClose func()
@@ -97,8 +97,8 @@ func (l sharedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// leaveServer ends raft's streams on a server that stops. GracefulStop waits for all streams, and
-// these never end by themselves.
+// leaveServer ends raft's streams after the application has begun to stop its server. GracefulStop waits for all
+// streams, and raft's streams never end by themselves.
 func (t *Transport) leaveServer() {
 	select {
 	case <-t.mesh.Context().Done():

@@ -22,7 +22,7 @@ type Transport struct {
 	mesh     *mesh.Transport
 	listener net.Listener
 	server   *grpc.Server
-	health   *health.Server // nil if the application has its own
+	health   *health.Server // nil if the application has its own health service
 }
 
 var _ transport.Transport = (*Transport)(nil)
@@ -61,13 +61,13 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 		t.mesh.Spawn(t.listen)
 	} else {
 		t.listener = sharedListener{listener, sync.OnceFunc(func() { t.mesh.Spawn(t.leaveServer) })}
-		go t.listen() // during GracefulStop, Serve waits for the application's calls. Close must not
+		go t.listen() // not Spawn: Serve waits for the application's calls during GracefulStop, and Close must not
 	}
 	return t, nil
 }
 
-// Addr returns the address under which peers reach this process: that of [WithAdvertise], or else
-// the one that it listens on.
+// Addr returns the address under which peers reach this process: the address set by [WithAdvertise], or else the
+// listening address.
 func (t *Transport) Addr() string { return t.mesh.Addr() }
 
 // Register implements [transport.Transport].
@@ -84,8 +84,8 @@ func (t *Transport) MaxMessageBytes() int { return t.mesh.MaxMessageBytes() }
 // Send implements [transport.Transport]. [Transport.Stats] counts the messages that it drops.
 func (t *Transport) Send(addr string, msgs []raft.Message) { t.mesh.Send(addr, msgs) }
 
-// Call implements [transport.Transport]. Calls in progress fail when the peer's control stream
-// falls silent.
+// Call implements [transport.Transport]. Calls in progress fail if the peer stops answering pings on the control
+// stream.
 func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
 	return t.mesh.Call(ctx, addr, r)
 }
@@ -95,16 +95,16 @@ func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
 	t.mesh.KeepConnected(group, peers)
 }
 
-// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
-// other one works.
+// PeerError implements [transport.Diagnoser]. It also returns an error if only one of the two streams to the peer is
+// down.
 func (t *Transport) PeerError(addr string) error { return t.mesh.PeerError(addr) }
 
-// CertificateExpires implements [transport.Diagnoser]. It knows the certificates that stand in the
-// configuration, and not what GetCertificate would return.
+// CertificateExpires implements [transport.Diagnoser]. It considers only the certificates in tls.Config.Certificates,
+// not those that GetCertificate would return.
 func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateExpires() }
 
-// ListenerError returns why the transport accepts no more connections, or nil while it does. Errors
-// that may pass don't count: it retries after those. Members report this in their health.
+// ListenerError returns the error that made the transport stop accepting connections, or nil. Temporary errors are
+// retried and not returned. Members include the result in their health report.
 func (t *Transport) ListenerError() error { return t.mesh.ListenerError() }
 
 // Close implements [transport.Transport]. A handler must not call it.

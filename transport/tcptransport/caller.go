@@ -13,22 +13,22 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// caller is a [mesh.Caller]. It has one connection, and ends with it.
+// caller implements [mesh.Caller] over a single connection. It never reconnects.
 type caller struct {
 	maxReplyBytes int
-	ctx           context.Context // ends with the connection, with the cause
+	ctx           context.Context // canceled with the cause when the connection ends
 	cancel        context.CancelCauseFunc
 	wg            sync.WaitGroup
-	requests      chan []byte // records; unbuffered, so that none is sent after its call was given up
+	requests      chan []byte // encoded records; unbuffered, so that none is sent after its call was abandoned
 	canceled      chan uint32
-	greeting      mesh.Greeting // set before the first request is taken
+	greeting      mesh.Greeting // set before the first request is sent
 
 	mu    sync.Mutex
 	last  uint32
 	calls map[uint32]*call
 }
 
-// call is a call in progress. Its reply is written only while it is among the caller's calls.
+// call is a call in progress. Its reply is written only while the call is in caller.calls.
 type call struct {
 	reply []byte
 	done  chan error // capacity 1
@@ -92,12 +92,12 @@ func (c *caller) failure(sent bool) error {
 func (c *caller) begin(buffer []byte) (uint32, *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = max(c.last+1, 1) // 0 is no call
+	c.last = max(c.last+1, 1) // skip 0, which marks records that belong to no call
 	c.calls[c.last] = &call{reply: buffer[:0], done: make(chan error, 1)}
 	return c.last, c.calls[c.last]
 }
 
-// end cancels a call unless it was answered.
+// end removes a call and, if it is unanswered, asks the peer to cancel it.
 func (c *caller) end(id uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +107,7 @@ func (c *caller) end(id uint32) {
 	delete(c.calls, id)
 	select {
 	case c.canceled <- id:
-	default: // the connection is stuck, and the peer has a time limit of its own
+	default: // the connection is stuck; the peer's own timeout will end the call
 	}
 }
 
@@ -140,7 +140,7 @@ func (c *caller) receive(r reader) error {
 	}
 }
 
-// deliver passes a record to its call, unless that was given up.
+// deliver passes a record to its call, unless the call was abandoned.
 func (c *caller) deliver(h head, payload []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,11 +11,11 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// protocols are offered by ALPN. The second only lets the TLS handshake with a gRPC peer finish, so
-// that both ends see the other's preface, and can name the mistake.
+// protocols are offered by ALPN. "h2" is included only to let the TLS handshake with a gRPC peer finish, so that both
+// ends see the other's preface and can report the mismatch of transports.
 var protocols = []string{"jraft-tcp", "h2"}
 
-// carrier is a [mesh.Carrier].
+// carrier implements [mesh.Carrier] with plain connections.
 type carrier struct{ o *mesh.Options }
 
 // dialed is an outgoing connection.
@@ -57,7 +57,7 @@ func (d *dialed) handshake(source mesh.TLSSource, addr string, hello mesh.Header
 		}
 	}
 	d.w, d.r = conn, newReader(conn, helloBufferBytes)
-	// If the peer has closed the connection already, what it sent before says why.
+	// Read even if the write fails: a peer that has already closed the connection may have sent the reason.
 	_, unsent := conn.Write(appendHello(preface(), hello))
 	d.greeting.Header, err = d.r.hello()
 	if errors.Is(err, errClosed) {
@@ -84,7 +84,8 @@ func (d *dialed) startTLS(source mesh.TLSSource, addr string) (net.Conn, error) 
 	return conn, nil
 }
 
-// Close closes the socket. It sends no TLS alert, which could block: records mark an orderly end.
+// Close closes the socket. It sends no TLS close_notify alert, which could block. A kindEnd record marks an orderly
+// end instead.
 func (d *dialed) Close() {
 	d.unwatch()
 	_ = d.socket.Close()

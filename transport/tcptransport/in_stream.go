@@ -11,15 +11,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// inStream is a [mesh.InStream].
+// inStream implements [mesh.InStream], the receiving end of a message stream.
 type inStream struct {
 	r     reader
 	w     io.Writer
-	hold  func(bytes int) error // counts memory for a frame that is not complete
+	hold  func(bytes int) error // charges the bytes of an incomplete frame to the connection's memory limit
 	frame bytes.Reader
 
-	large   *[]byte // what has arrived of a large frame; nil between frames
-	missing int     // bytes of it
+	large   *[]byte // the part of a large frame received so far; nil between frames
+	missing int     // how many bytes of the large frame have yet to arrive
 }
 
 func (s *inStream) Send(f *mesh.Outgoing) error {
@@ -53,8 +53,8 @@ func (s *inStream) Receive(f *mesh.Incoming) (partial bool, err error) {
 	return false, s.decode(f, b)
 }
 
-// receiveMore reads what is there of a large frame. Memory grows with the bytes that arrive, not
-// with the length that was announced.
+// receiveMore reads the available bytes of a large frame. The buffer grows with the bytes that arrive, not with the
+// length that the peer announced.
 func (s *inStream) receiveMore(f *mesh.Incoming) (partial bool, err error) {
 	b := *s.large
 	if len(b) == cap(b) {

@@ -15,14 +15,14 @@ type Option func(*options)
 
 type options struct{ shared *mesh.Options }
 
-// Apply is for [mesh.Convert].
+// Apply applies an internal option. It exists for [mesh.Convert].
 func (o *options) Apply(opt mesh.Option) { opt(o.shared) }
 
 func shared(opt mesh.Option) Option { return mesh.Convert[Option](opt) }
 
 // Defaults.
 const (
-	// DefaultMaxMessageBytes has room for the largest command that a member accepts by default, 4 MiB.
+	// DefaultMaxMessageBytes is large enough for the largest command that a member accepts by default, 4 MiB.
 	DefaultMaxMessageBytes = mesh.DefaultMaxMessageBytes
 	// DefaultQueueBytes is the default of [WithQueueBytes], 64 MiB.
 	DefaultQueueBytes = mesh.DefaultQueueBytes
@@ -40,9 +40,9 @@ func WithCluster(id string) Option {
 // members that the certificate does not name. Both configurations are copied. The server's always
 // requires and verifies client certificates.
 //
-// No connection lasts longer than the certificates of its ends. Peers reconnect when three quarters
-// of the time have passed, so GetCertificate and GetClientCertificate should return the new
-// certificate by then. To change roots as well, use [WithTLSFunc].
+// A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
+// remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
+// then. To change roots as well, use [WithTLSFunc].
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }
@@ -58,10 +58,10 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 	return shared(mesh.WithTLSFunc(current))
 }
 
-// WithIdentity sets the function that returns which members a certificate is for, in place of the
-// URI names of [WithTLS]: for SPIFFE ids, or names of your own. It must return only ids of members
-// of this cluster, and an error or no ids for everybody else. It is called for each stream and
-// call, on both sides, concurrently. [WithTLSFiles] also calls it for this process's certificate.
+// WithIdentity sets the function that maps a certificate to the members that it identifies. It replaces the URI names
+// of [WithTLS], for example to use SPIFFE ids or names of your own. The function must return only ids of members of
+// this cluster, and an error or no ids for any other certificate. It is called concurrently for each stream and call,
+// on both sides. [WithTLSFiles] also calls it for this process's certificate.
 //
 // The certificate has been verified by crypto/tls, unless the configuration disables that: a server
 // with ClientAuth RequireAnyClientCert and a verification function of its own, as SPIFFE libraries
@@ -71,20 +71,19 @@ func WithIdentity(names func(tls.ConnectionState) ([]raft.PeerID, error)) Option
 	return shared(mesh.WithIdentity(names))
 }
 
-// WithMaxConnections limits the incoming connections. A peer has up to three. When there are too
-// many, the transport closes those over which no member has authenticated, the oldest first, and
-// then one from the address that has the most. The default is a quarter of the files that the
-// process may open, and at most 4,096.
+// WithMaxConnections limits the number of incoming connections. Each peer uses up to three. At the limit, the
+// transport first closes unauthenticated connections, oldest first, and then a connection from the address that has
+// the most. The default is a quarter of the process's limit on open files, and at most 4,096.
 func WithMaxConnections(n int) Option {
 	return shared(mesh.WithMaxConnections(n))
 }
 
-// WithDialer sets the function that connects to peers, instead of TCP. Its context ends when the
-// time to connect is over, after two seconds. It gets host names as they are; without this option
-// the transport looks them up in the background, and uses the last good addresses meanwhile. A
-// deadline that it leaves on a connection is cleared.
+// WithDialer sets the function that connects to peers, instead of TCP. Its context is canceled after the connect
+// timeout of two seconds. It receives host names unresolved. Without this option, the transport resolves them in the
+// background, and uses the last good addresses meanwhile. Any deadline that the function leaves on a connection is
+// cleared.
 //
-// Messages leave soonest over a [*net.TCPConn] or [*net.UnixConn] that is not wrapped.
+// Latency is lowest if the function returns an unwrapped [*net.TCPConn] or [*net.UnixConn].
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
 	return shared(mesh.WithDialer(dial))
 }
@@ -103,8 +102,8 @@ func WithMaxMessageBytes(n int) Option {
 	return shared(mesh.WithMaxMessageBytes(n))
 }
 
-// WithQueueBytes limits the entries and commands that wait for one peer. More are dropped and
-// counted. Default: [DefaultQueueBytes].
+// WithQueueBytes limits the size of the entries and commands that are queued for one peer. Further messages are
+// dropped and counted. Default: [DefaultQueueBytes].
 func WithQueueBytes(n int) Option {
 	return shared(mesh.WithQueueBytes(n))
 }
@@ -119,20 +118,20 @@ func WithLogger(l *slog.Logger) Option {
 // intermediates, its key, and the authorities that sign the certificates of all members. A block
 // that can't be read is logged and skipped; [Listen] fails if the certificate needs it.
 //
-// To renew them, replace the files. They are read for each new connection and once a minute, and
-// checked as a peer would check them: chain, usages, validity, member ids and host. If they fail,
-// the log says why, and the earlier ones stay in use for as long as those pass. [WithTLSFunc] tells
-// how to change the authorities.
+// To renew the certificates, replace the files. They are read for each new connection and once a minute, and checked
+// as a peer would check them: chain, usages, validity, member ids and host. If the new files fail these checks, the
+// reason is logged, and the earlier files stay in use for as long as they pass. [WithTLSFunc] explains how to change
+// the authorities.
 func WithTLSFiles(certificate, key, authorities string) Option {
 	return shared(mesh.WithTLSFiles(certificate, key, authorities))
 }
 
-// WithListener accepts connections from l instead of opening a port: from a Unix socket, or from a
-// multiplexer that shares a port with other protocols. Peers need a matching [WithDialer]. The
-// address given to [Listen] is then the default of [WithAdvertise]; if it is empty, that of l is.
+// WithListener accepts connections from l instead of opening a port, for example from a Unix socket, or from a
+// multiplexer that shares a port with other protocols. Peers need a matching [WithDialer]. The default for
+// [WithAdvertise] is then the address given to [Listen] or, if that is empty, the address of l.
 //
-// Once Listen has succeeded, [Transport.Close] closes l. If l ignores that, Close returns all the
-// same. One call of Accept then remains, and the connection that it gets is closed.
+// Once Listen has succeeded, [Transport.Close] closes l. Close returns even if that does not unblock l.Accept. Any
+// connection that the pending Accept later returns is closed.
 func WithListener(l net.Listener) Option {
 	return shared(mesh.WithListener(l))
 }

@@ -23,11 +23,11 @@ func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Heade
 	return s, d.greeting, nil
 }
 
-// outStream is a [mesh.OutStream].
+// outStream implements [mesh.OutStream], the sending end of a message stream.
 type outStream struct {
 	*dialed
-	rest []byte // what TrySend has not written
-	err  error  // the first one of a write; nothing is written after it
+	rest []byte // the bytes that TrySend could not write
+	err  error  // the first write error, after which nothing more is written
 }
 
 func encodeFrame(f *mesh.Outgoing) *[]byte {
@@ -57,7 +57,7 @@ func (s *outStream) write(b []byte) {
 	}
 }
 
-// seal encrypts a record, if the stream has TLS, and passes the bytes for the socket to write.
+// seal encrypts a record if the stream uses TLS, and passes the resulting bytes to the function write.
 func (s *outStream) seal(record []byte, write func([]byte)) {
 	if s.spool == nil {
 		write(record)
@@ -82,7 +82,7 @@ func (s *outStream) Receive(f *mesh.Incoming) error {
 	return f.Decode(bytes.NewReader(frame), len(frame))
 }
 
-// eagerStream is a [mesh.EagerStream].
+// eagerStream is an outStream that can also send without blocking. It implements [mesh.EagerStream].
 type eagerStream struct {
 	*outStream
 	tryWrite func([]byte) int

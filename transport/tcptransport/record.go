@@ -28,29 +28,31 @@ const (
 
 // The kinds of records. The numbers are part of the wire format, and are never reused.
 const (
-	kindHello   = 1 // strings: a key and a value for each field of the header
-	kindRefusal = 2 // strings: a reason and a text. It ends its call, or the connection
+	kindHello   = 1 // the handshake header, as alternating key and value strings
+	kindRefusal = 2 // a reason and an error text, as strings; ends its call, or else the connection
 	kindFrame   = 3
-	kindEnd     = 4 // of a stream that has lost nothing
+	kindEnd     = 4 // the orderly end of a stream, after all its frames
 	kindRequest = 5
 	kindCancel  = 6
-	kindPart    = 7 // of a reply; more follows
-	kindReply   = 8 // its last part
+	kindPart    = 7 // a part of a reply, with more to follow
+	kindReply   = 8 // the last part of a reply
 )
 
-// Sizes of read buffers. No record but a frame is larger than the buffer that it is read into.
+// These are the sizes of read buffers, and of the records' contents. Every record except a frame must fit into the
+// buffer that it is read into.
 const (
-	helloBufferBytes = 4 << 10 // all that an unknown client gets
+	helloBufferBytes = 4 << 10 // the only buffer that an unauthenticated client gets
 	dataBufferBytes  = 128 << 10
 
 	maxStringBytes = 2 << 10
 	partBytes      = 64 << 10
 )
 
-// errClosed is the end of a connection. It is not io.EOF, which stands for an orderly end.
+// errClosed means that the peer closed the connection. It differs from io.EOF, which means that a stream ended in an
+// orderly way.
 var errClosed = fmt.Errorf("the peer closed the connection: %w", io.ErrUnexpectedEOF)
 
-// buffers hold records while they are written, and large frames while they arrive.
+// buffers pools the memory for records that are being written, and for large frames that are arriving.
 var buffers mesh.Buffers
 
 func emptyBuffer(room int) *[]byte {
@@ -117,7 +119,7 @@ func appendRefusal(b []byte, call uint32, err error) []byte {
 	return appendRecord(b, kindRefusal, call, appendString(appendString(nil, reason), text))
 }
 
-// refusal is an error for which the peer has given a known reason.
+// refusal is an error that the peer sent with a known reason code.
 type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
@@ -194,7 +196,8 @@ func (r reader) record() (head, []byte, error) {
 	return h, payload, err
 }
 
-// expect returns the payload of the next record, which must be of that kind, or the peer's refusal.
+// expect returns the payload of the next record, which must be of that kind. If the peer sent a refusal instead,
+// expect returns it as an error.
 func (r reader) expect(kind byte) ([]byte, error) {
 	h, payload, err := r.record()
 	switch {

@@ -12,8 +12,8 @@ import (
 type callServer struct {
 	*accepted
 	t       *Transport
-	room    chan struct{} // holds one for each call in progress
-	writing chan struct{} // a lock that is fair, so that replies take turns
+	room    chan struct{} // a semaphore that limits the calls in progress
+	writing chan struct{} // a fair lock for writes, so that large replies take turns
 
 	mu      sync.Mutex
 	cancels map[uint32]context.CancelFunc
@@ -21,13 +21,13 @@ type callServer struct {
 
 // serveCalls serves requests until the connection ends.
 func (t *Transport) serveCalls(c *accepted) error {
-	// Beside the calls that the peer waits for, there may be canceled ones that are about to end.
+	// Allow twice MaxCalls, because calls that the peer has canceled may still be finishing.
 	s := &callServer{accepted: c, t: t, room: make(chan struct{}, 2*mesh.MaxCalls),
 		writing: make(chan struct{}, 1), cancels: make(map[uint32]context.CancelFunc)}
 	ctx, cancel := context.WithCancel(t.mesh.Context())
 	defer cancel()
 	for {
-		c.timeout.Reset(2 * t.o.Times.Idle) // the peer closes an idle connection before that
+		c.timeout.Reset(2 * t.o.Times.Idle) // a live peer closes an idle connection sooner
 		h, err := c.r.head()
 		if err != nil {
 			return err
@@ -99,7 +99,7 @@ func (s *callServer) answer(ctx context.Context, r *mesh.Remote, call uint32, re
 		return s.write(ctx, appendRecord(*b, kindReply, call, reply))
 	}
 	if err := s.t.mesh.ServeCall(ctx, r, request, send); err != nil {
-		_ = s.write(ctx, appendRefusal(nil, call, err)) // if this fails, nobody waits for it
+		_ = s.write(ctx, appendRefusal(nil, call, err)) // if this fails, the call was canceled or the connection is broken
 	}
 }
 

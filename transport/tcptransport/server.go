@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// refusalTime is how long a connection is kept open for the peer to get a refusal.
+// refusalTime is how long a rejected connection stays open, so that the peer can read the reason.
 const refusalTime = 250 * time.Millisecond
 
 var errNeedsTLS = errors.New("it uses TLS, and this transport was started without WithTLS")
@@ -44,7 +44,7 @@ type accepted struct {
 func (t *Transport) serve(socket *mesh.Conn) {
 	defer socket.Close()
 	defer context.AfterFunc(t.mesh.Context(), socket.Abort)()
-	_ = socket.SetDeadline(time.Time{}) // a multiplexer may have left one
+	_ = socket.SetDeadline(time.Time{}) // a multiplexer may have left a deadline set
 	c := &accepted{socket: socket, w: socket,
 		timeout: time.AfterFunc(2*t.o.Times.Connect, socket.Abort)}
 	defer c.timeout.Stop()

@@ -9,15 +9,15 @@ import (
 // sealBytes is how much is encrypted for one write to the socket.
 const sealBytes = 128 << 10
 
-// spool lies below TLS. Once it holds, it keeps what TLS writes until the stream takes it. A TLS
-// connection does not survive a partial write, so this is how a stream writes without blocking. It
-// also makes one system call of several TLS records.
+// spool is the connection underneath TLS. Once holds is set, it buffers the encrypted bytes until the stream takes
+// them and writes them to the socket. This lets a stream write without blocking, since a TLS connection itself does
+// not survive a partial write. It also combines several TLS records into one system call.
 type spool struct {
 	net.Conn
 	holds bool // set once, after the handshake
 
-	mu   sync.Mutex // TLS also writes while it reads: alerts and key updates
-	held *[]byte    // from buffers; nil: nothing
+	mu   sync.Mutex // needed because TLS also writes alerts and key updates during Read
+	held *[]byte    // the buffered bytes, from the pool buffers, or nil
 }
 
 // Write implements [net.Conn].
@@ -37,7 +37,7 @@ func (s *spool) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// take returns what is held.
+// take removes and returns the buffered bytes.
 func (s *spool) take() (held *[]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,9 +11,9 @@ type Stats struct {
 	// program that connects to the port, or for a peer with wrong certificates or without TLS.
 	// Connections that end by themselves, like those of port scans, are not counted.
 	BadConnections uint64
-	// ClosedConnections counts incoming connections that were closed to make room: there were more
-	// than [WithMaxConnections], or more than 256 over which no member had authenticated, or
-	// incomplete messages took too much memory.
+	// ClosedConnections counts incoming connections that were closed to stay within a limit: there were more than
+	// [WithMaxConnections], or more than 256 unauthenticated connections, or incomplete messages took too much
+	// memory.
 	ClosedConnections uint64
 	// Dropped counts messages that were dropped because there were too many peer addresses.
 	Dropped uint64
@@ -37,7 +37,7 @@ type PeerStats struct {
 	Failures uint64
 	// Connected reports whether at least one stream to the peer is open.
 	Connected bool
-	// LastError is the reason of the last failure; nil if there was none.
+	// LastError is the reason for the last failure, or nil if there was none.
 	LastError error
 }
 

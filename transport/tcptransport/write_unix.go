@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// nonBlockingWriter returns a function that writes as much as the socket takes at once, and returns
-// how much that was. It leaves errors for the next ordinary write to find.
+// nonBlockingWriter returns a function that writes as many bytes as the socket accepts without blocking, and returns
+// their number. The function ignores errors, which the next ordinary write reports.
 //
-// The result is nil for all but the standard library's own sockets: a type that embeds one has its
-// SyscallConn, too, but its Write must not be bypassed.
+// The result is nil unless conn is exactly a TCP or Unix socket of the standard library. A type that embeds such a
+// socket also has its SyscallConn method, but that type's Write must not be bypassed.
 func nonBlockingWriter(conn net.Conn) func([]byte) int {
 	var raw syscall.RawConn
 	switch c := conn.(type) {
@@ -25,7 +25,7 @@ func nonBlockingWriter(conn net.Conn) func([]byte) int {
 	}
 	var data []byte
 	var written int
-	once := func(fd uintptr) bool { // made here, so that a write allocates nothing
+	once := func(fd uintptr) bool { // created once, so that a write allocates nothing
 		written, _ = syscall.Write(int(fd), data)
 		return true
 	}

@@ -24,13 +24,12 @@ func (f serverFunc) Serve(ctx context.Context, r *transport.Request) ([]byte, fu
 	return reply, nil, err
 }
 
-// request is one from member A to member B, which serve registers.
+// request returns a request from member A to member B of group s, which the function servers registers.
 func request(body []byte) *transport.Request {
 	return &transport.Request{Cluster: "c", Group: "s", From: "A", To: "B", Body: body}
 }
 
-// servers returns the transports of a pair, and registers one more member on the second: it serves
-// requests.
+// servers returns the two transports of pair, and registers server on the second as member B of group s.
 func servers(t *testing.T, open func(*testing.T) transport.Transport, server transport.Handler) (a,
 	b transport.Transport) {
 	a, b, _ = pair(t, open)
@@ -114,7 +113,7 @@ func refusedCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 	}
 }
 
-// gate is a server that reports each request and holds it until opened is closed.
+// gate is a server that sends the context of each request to entered, and blocks the request until opened is closed.
 type gate struct {
 	entered chan context.Context
 	opened  chan struct{}
@@ -169,7 +168,7 @@ func concurrentCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 	must(t, err)
 }
 
-// endedCalls: when one side ends a call, the other side notices.
+// endedCalls checks that when one side ends a call, the other side notices.
 func endedCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 	for name, end := range map[string]struct {
 		by   func(cancel func(), a, b transport.Transport)

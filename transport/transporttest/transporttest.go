@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// patience is how long a check waits for something that must happen.
+// patience is how long a check waits for an expected event before it fails.
 const patience = 10 * time.Second
 
 // Run runs all checks, each as a subtest. Its argument open returns a new transport; all transports
@@ -128,7 +128,7 @@ func until(t *testing.T, what string, f func() bool) {
 	}
 }
 
-// text returns what a message says. Two messages that say the same have the same text.
+// text formats a message for comparison. Messages with equal content have the same text.
 func text(m raft.Message) string {
 	s := fmt.Sprintf("%s %s %s %s %d %T ", m.Cluster, m.Group, m.From, m.To, m.Term, m.Body)
 	if a, ok := m.Body.(*message.AppendEntries); ok {
