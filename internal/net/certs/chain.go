@@ -1,5 +1,5 @@
-// Package certs reads the certificates of members, and checks them as a peer would. The transport
-// and raftctl both use it, so raftctl writes nothing that a member refuses.
+// Package certs reads the certificates of members, and checks them as a peer would. The transports and raftctl both
+// use it, so raftctl never writes a certificate that a member rejects.
 package certs
 
 import (
@@ -34,9 +34,9 @@ func Pool(all []*x509.Certificate) *x509.CertPool {
 var ErrUntrusted = errors.New("the certificate is not signed by a trusted authority, or an " +
 	"intermediate certificate is missing after it")
 
-// Verify checks that a peer that trusts the roots accepts the chain from a server and from a
-// client. It returns the paths to the roots. The text of an error does not contain the current
-// time, so a caller can tell whether it has reported it before.
+// Verify checks that a peer that trusts roots would accept the chain, both as a server certificate and as a client
+// certificate. It returns the verified paths to the roots. Error texts don't contain the current time, so a caller
+// can compare them to avoid logging the same error twice.
 func (c Chain) Verify(roots *x509.CertPool, now time.Time) ([][]*x509.Certificate, error) {
 	// One call with both usages would accept a certificate that has either.
 	if _, err := c.paths(roots, now, x509.ExtKeyUsageServerAuth); err != nil {
@@ -81,8 +81,8 @@ func (c Chain) explain(err error, now time.Time, usage string) error {
 	return err
 }
 
-// Limit returns the certificate whose expiry ends, or has ended, the validity of the chain. It may
-// be one of the roots.
+// Limit returns the certificate whose expiry ends, or has already ended, the validity of the chain. That may be one
+// of the roots.
 func (c Chain) Limit(roots *x509.CertPool, now time.Time) *x509.Certificate {
 	paths, err := c.paths(roots, now, x509.ExtKeyUsageAny)
 	if err == nil {
@@ -94,8 +94,8 @@ func (c Chain) Limit(roots *x509.CertPool, now time.Time) *x509.Certificate {
 	return Limit([][]*x509.Certificate{c})
 }
 
-// Limit returns the first certificate to expire on the path that lasts longest. Of two that expire
-// together it returns the authority, because renewing the other one would not help.
+// Limit returns the first certificate to expire on the path that stays valid longest. If a certificate and its
+// authority expire together, it returns the authority, because renewing only the certificate would not help.
 func Limit(paths [][]*x509.Certificate) (limit *x509.Certificate) {
 	for _, path := range paths {
 		first := path[0]

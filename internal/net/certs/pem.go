@@ -16,16 +16,16 @@ import (
 	"unicode/utf16"
 )
 
-// File is a PEM file. Errors call it by its name, and never quote its text.
+// File is a PEM file. Errors refer to it by Name, and never quote Text, which may be secret.
 type File struct {
 	Name string
 	Text []byte
 }
 
-// maxFileBytes is some seventy times the bundle of all public authorities.
+// maxFileBytes limits the size of a PEM file. It is about seventy times the bundle of all public authorities.
 const maxFileBytes = 16 << 20
 
-// ReadFile reads a file, and does not look at its text.
+// ReadFile reads a file without parsing it.
 func ReadFile(name string) (File, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -40,7 +40,7 @@ func ReadFile(name string) (File, error) {
 	return File{name, text}, err
 }
 
-// Readable returns the file without the blocks that can't be read, and an error for each of those.
+// Readable returns the file without the PEM blocks that can't be parsed, and an error for each such block.
 func (f File) Readable() (_ File, skipped []error) {
 	blocks, skipped := f.blocks()
 	if len(skipped) > 0 {
@@ -52,8 +52,8 @@ func (f File) Readable() (_ File, skipped []error) {
 	return f, skipped
 }
 
-// Certificates returns all certificates of the file, at least one. Package x509 skips a block that
-// it can't read; here that is an error.
+// Certificates returns all certificates in the file. It fails if there is none. Unlike package x509, it also fails if
+// a block can't be parsed.
 func (f File) Certificates() (all []*x509.Certificate, err error) {
 	blocks, skipped := f.blocks()
 	if len(skipped) > 0 {
@@ -70,7 +70,7 @@ func (f File) Certificates() (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-// key returns the first private key of the file, in clean PEM.
+// key returns the first private key in the file, re-encoded as a single PEM block.
 func (f File) key() ([]byte, error) {
 	blocks, skipped := f.blocks()
 	if len(skipped) > 0 {
@@ -102,7 +102,7 @@ func KeyPair(certificate, key File) (pair tls.Certificate, chain Chain, err erro
 	return pair, chain, nil
 }
 
-// lacks says what the file holds instead of what is needed.
+// lacks returns an error that says that the file contains no certificate or key, and what it contains instead.
 func (f File) lacks(what string, blocks []block) error {
 	var der asn1.RawValue
 	_, notDER := asn1.Unmarshal(f.Text, &der)
@@ -128,10 +128,11 @@ const (
 
 type block struct {
 	*pem.Block
-	certificate *x509.Certificate // nil: it holds something else
+	certificate *x509.Certificate // nil if the block is not a certificate
 }
 
-// decode reads the lines of one block. An error continues a sentence about the block.
+// decode parses the lines of one PEM block. Error texts are predicates, to which the caller prepends the block's
+// name.
 func decode(lines []byte) (b block, err error) {
 	if b.Block, _ = pem.Decode(lines); b.Block == nil {
 		return b, errors.New("is cut off or damaged")
@@ -147,7 +148,8 @@ func decode(lines []byte) (b block, err error) {
 	return b, nil
 }
 
-// blocks returns a block or an error for every block of the file. Text between blocks is a comment.
+// blocks returns the file's PEM blocks, and an error for each block that can't be parsed. It ignores text between
+// blocks.
 func (f File) blocks() (all []block, skipped []error) {
 	var open []byte // the lines of the current block
 	finish := func() {
@@ -177,8 +179,8 @@ func (f File) blocks() (all []block, skipped []error) {
 	return all, skipped
 }
 
-// plainText undoes what editors and shells do to a file: UTF-16, byte order marks, other line ends,
-// and the missing line break where cat has joined two files.
+// plainText normalizes the changes that editors and shells make to a file: UTF-16, byte order marks, other line
+// endings, and the missing line break where cat has joined two files.
 func plainText(b []byte) string {
 	text := string(b)
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// acceptPause follows a failure to accept that may pass, such as a lack of descriptors.
+	// acceptPause is the delay before Accept is retried after a temporary error, such as a lack of file descriptors.
 	acceptPause = 50 * time.Millisecond
-	// acceptLogPause is the shortest time between two warnings of such failures.
+	// acceptLogPause is the minimum time between two warnings about temporary errors of Accept.
 	acceptLogPause = time.Minute
 )
 
-// patientListener retries after the errors that may pass. An error of its Accept is final.
+// patientListener retries Accept after temporary errors, so any error that it returns is permanent.
 type patientListener struct {
 	net.Listener
 	t      *Transport
-	warned time.Time // only one goroutine accepts
+	warned time.Time // when the last warning was logged; needs no lock, because only one goroutine accepts
 }
 
 // Accept implements [net.Listener].
@@ -40,9 +40,9 @@ func (l *patientListener) Accept() (net.Conn, error) {
 	}
 }
 
-// mayPass reports whether a listener may work again after an error. Besides shortages, accept(2)
-// returns the network errors of a pending connection, which differ between systems. So every error
-// of the system may pass, unless it says that the socket does not listen.
+// mayPass reports whether an error from Accept may be temporary. Besides a lack of resources, accept(2) returns the
+// network errors of a pending connection, which differ between systems. So every system error counts as temporary,
+// unless it means that the socket is not listening.
 func mayPass(err error) bool {
 	const windowsInvalid, windowsNoSocket = 10022, 10038 // WSAEINVAL, WSAENOTSOCK
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
@@ -53,8 +53,7 @@ func mayPass(err error) bool {
 	return errors.As(err, &e) && e.Temporary()
 }
 
-// ListenerFailed records that the carrier accepts no more connections, unless the transport is
-// closed.
+// ListenerFailed records and logs that the listener has stopped accepting connections. It does nothing after Close.
 func (t *Transport) ListenerFailed(err error) {
 	if t.ctx.Err() == nil {
 		t.listenerErr.Store(&err)
@@ -63,7 +62,7 @@ func (t *Transport) ListenerFailed(err error) {
 	}
 }
 
-// ListenerError returns why the transport accepts no more connections, although it was not closed.
+// ListenerError returns the error that made the transport stop accepting connections before Close, or nil.
 func (t *Transport) ListenerError() error {
 	if err := t.listenerErr.Load(); err != nil {
 		return *err

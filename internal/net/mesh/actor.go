@@ -5,8 +5,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Actor is the handler of a member that can act on messages in the goroutine that has read them.
-// That saves waking another. Other transports can't offer it: they may hold a lock that Send needs.
+// Actor is the handler of a member that can process messages in the goroutine that read them, which saves waking
+// another goroutine. The interface is internal because other transports may deliver messages while holding a lock
+// that Send needs.
 type Actor interface {
 	transport.Handler
 	transport.Server
@@ -17,7 +18,8 @@ type Actor interface {
 	ReceiveAndAct(msgs []raft.Message)
 }
 
-// acting lets an actor use the stream's goroutine, unless other groups would wait for that.
+// acting lets an Actor process messages in the stream's goroutine. It stops doing so once several groups use the
+// transport, because they would delay each other.
 type acting struct {
 	Actor
 	t *Transport
@@ -32,7 +34,7 @@ func (a acting) Receive(msgs []raft.Message) {
 	}
 }
 
-// adopt returns what to register for a handler.
+// adopt records that group uses the transport, and returns the handler to register in place of h.
 func (t *Transport) adopt(group raft.GroupID, h transport.Handler) transport.Handler {
 	if !t.firstGroup.CompareAndSwap(nil, &group) && *t.firstGroup.Load() != group {
 		t.severalGroups.Store(true)

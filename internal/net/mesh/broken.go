@@ -42,12 +42,12 @@ func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 	}
 }
 
-// onEnd finds out whether the senders of a stream that has ended are gone. They are not if the peer
-// finished the stream in an orderly way, as it does when its certificate is about to expire, or if
-// the sender has another control stream: it may have connected again long before this side notices.
+// onEnd decides whether to suspect the senders of a stream that has ended. A sender is not suspected if the peer
+// finished the stream in an orderly way, as it does when its certificate is about to expire. Nor is it suspected if
+// it has another control stream: it may have reconnected long before this side noticed the end.
 //
-// The end of a bulk stream counts, too. What is left in it can arrive after the control stream has
-// ended, and would look like a sign of life.
+// The end of a bulk stream counts too, because its remaining messages can arrive after the control stream has ended,
+// and would make the sender look alive.
 func (in *inbound) onEnd(finished bool) {
 	for id, group := range in.senders {
 		if in.lane == laneControl {
@@ -70,8 +70,8 @@ func (in *inbound) onEnd(finished bool) {
 	}
 }
 
-// wayBack returns the peer at which a sender is reached, or nil. The address that the sender names
-// counts only if members here use it: ":7000" would lead to this very process.
+// wayBack returns the peer through which sender id can be probed, or nil. The address that the sender advertises is
+// used only if local members also send to it, since an address such as ":7000" would lead back to this process.
 func (in *inbound) wayBack(group raft.GroupID, id raft.PeerID) *peer {
 	if p := in.t.kept.find(group, id); p != nil {
 		return p
@@ -82,13 +82,13 @@ func (in *inbound) wayBack(group raft.GroupID, id raft.PeerID) *peer {
 	return nil
 }
 
-// suspects are the members at one address whose streams have ended. One check serves them all.
+// suspects are the members at one address whose streams have ended. A single probe decides for all of them.
 type suspects struct {
 	mu  sync.Mutex
 	ids []raft.PeerID
 }
 
-// add reports whether the suspect is the first one, so that a check has to begin.
+// add adds a suspect. It returns true if the list was empty, in which case the caller must start checkSuspects.
 func (s *suspects) add(id raft.PeerID) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,8 @@ func (s *suspects) take() (ids []raft.PeerID) {
 	return ids
 }
 
-// checkSuspects reports their streams as broken, unless the peer answers or has connected again.
+// checkSuspects probes the peer. If the probe fails, it reports a broken stream for each suspect that has not
+// reconnected.
 func (p *peer) checkSuspects() {
 	alive := p.probe() == nil
 	for _, id := range p.suspects.take() {
@@ -116,9 +117,9 @@ func (p *peer) checkSuspects() {
 	}
 }
 
-// probe pings the peer over a new connection. Only a pong proves that it lives: a proxy
-// accepts connections for a dead process, and one that shuts down may still finish the handshake.
-// For a dead process on a live machine it fails within a round trip.
+// probe pings the peer over a new connection. Only a pong proves that the peer is alive: a proxy accepts connections
+// for a dead process, and a process that is shutting down may still finish the handshake. For a dead process on a
+// live machine, probe fails within a round trip.
 func (p *peer) probe() error {
 	ctx, cancel := context.WithTimeout(p.t.ctx, p.t.o.Times.Silence)
 	defer cancel()

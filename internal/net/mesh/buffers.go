@@ -2,10 +2,11 @@ package mesh
 
 import "sync"
 
-// smallBufferBytes is above the size up to which gRPC does not give buffers back.
+// smallBufferBytes is the smallest capacity of a pooled buffer. gRPC does not return much smaller buffers to their
+// pool.
 const smallBufferBytes = 2 << 10
 
-// Buffers is a pool of memory for frames, so that a stream holds none while it is idle.
+// Buffers is a pool of memory for frames, so that an idle stream needs no buffer of its own.
 type Buffers struct{ small, large sync.Pool }
 
 func (p *Buffers) of(size int) *sync.Pool {
@@ -15,7 +16,7 @@ func (p *Buffers) of(size int) *sync.Pool {
 	return &p.large
 }
 
-// Get returns a buffer of that length, with any content.
+// Get returns a buffer of the given length, with arbitrary content.
 func (p *Buffers) Get(length int) *[]byte {
 	if b, ok := p.of(length).Get().(*[]byte); ok && cap(*b) >= length {
 		*b = (*b)[:length]
@@ -24,10 +25,10 @@ func (p *Buffers) Get(length int) *[]byte {
 	if length <= smallBufferBytes {
 		return new(make([]byte, length, smallBufferBytes))
 	}
-	return new(make([]byte, length, length+length/4)) // the next frames have about the same size
+	return new(make([]byte, length, length+length/4)) // leave some headroom, since later frames are probably of similar size
 }
 
-// Put takes a buffer back.
+// Put returns a buffer to the pool, unless it is very large.
 func (p *Buffers) Put(b *[]byte) {
 	if cap(*b) <= 2*frameBytes {
 		p.of(cap(*b)).Put(b)

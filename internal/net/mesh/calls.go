@@ -12,18 +12,19 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// MaxCalls is how many calls to one peer are in progress at most.
+// MaxCalls limits the number of concurrent calls to one peer.
 const MaxCalls = 4 * transport.MaxConcurrentRequests
 
-// calls has the connection for calls to one peer. It is not that for messages, which would wait
-// behind large replies. It is closed when there has been no call for a while.
+// calls manages the connection for calls to one peer. Messages use other connections, so that they don't wait behind
+// large replies. The connection is closed when it has been idle for a while.
 type calls struct {
 	peer *peer
-	// The calls in progress, for snapshots and all others. Further ones wait, in order.
+	// snapshots and others are semaphores that limit the concurrent snapshot requests and all other requests. Further
+	// calls wait in order.
 	snapshots, others chan struct{}
 
 	mu   sync.Mutex
-	conn *callConn // nil while there is none
+	conn *callConn // nil while there is no connection
 	idle *time.Timer
 }
 
@@ -32,8 +33,8 @@ func newCalls(p *peer) *calls {
 		others: make(chan struct{}, MaxCalls/2)}
 }
 
-// await waits until the connection has room for a call. Snapshots have their own share of it: a
-// membership change may be waiting for one.
+// await blocks until the limit on concurrent calls admits another call. Snapshot requests have a separate limit,
+// because the membership changes among the other calls may be waiting for a snapshot.
 func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done func(), err error) {
 	t, room := c.peer.t, c.others
 	if kind == transport.SnapshotRequest {
@@ -51,29 +52,30 @@ func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done fun
 	}
 }
 
-// errBackoff ends a connection that the carrier would not try to make again for a while.
+// errBackoff is the cause for closing a connection that the carrier would only redial after a backoff.
 var errBackoff = errors.New("the last attempt to connect failed")
 
 type callConn struct {
 	Caller
-	ctx         context.Context // ends with the connection, with the cause
+	ctx         context.Context // canceled with the cause when the connection ends
 	cancel      context.CancelCauseFunc
-	inProgress  int          // calls; guarded by calls.mu
-	unreachable atomic.Bool  // says the last call; State may tell only later
-	renewAt     atomic.Int64 // when new calls need a new connection, in Unix nanoseconds; 0: unknown
+	inProgress  int          // the number of calls; guarded by calls.mu
+	unreachable atomic.Bool  // the last call failed with ErrUnreachable, which State may reflect only later
+	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
 
-	// See awaitTurn.
-	turn     chan struct{} // holds one while a large request is in progress
+	// turn is a lock that a large request holds until it completes. It is used only until the peer's first reply
+	// cancels answered. See awaitTurn.
+	turn     chan struct{}
 	answered context.Context
 	answer   context.CancelFunc
 }
 
-// smallRequestBytes is so little that MaxCalls such requests and one of any size fit in
-// unprovenBytes.
+// smallRequestBytes is the largest request that bypasses awaitTurn. MaxCalls such requests, plus one of any size, fit
+// into unprovenBytes.
 const smallRequestBytes = 512
 
-// awaitTurn lets large requests go one at a time until the peer has answered any. Before it has
-// authenticated this process, it would close a connection that brings more than unprovenBytes.
+// awaitTurn sends large requests one at a time until the peer has answered any request. Until the peer has
+// authenticated this process, it closes a connection that has more than unprovenBytes pending.
 func (cc *callConn) awaitTurn(ctx context.Context, bytes int) (done func(), err error) {
 	if bytes > smallRequestBytes && cc.answered.Err() == nil {
 		select {
@@ -93,8 +95,8 @@ func (cc *callConn) isExpiring() bool {
 	return at != 0 && time.Now().UnixNano() > at
 }
 
-// Call implements [transport.Transport]. Calls in progress fail when the peer's control stream
-// falls silent.
+// Call implements [transport.Transport]. Calls in progress fail if the peer stops answering pings on the control
+// stream.
 func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
 	reply, err := t.call(ctx, addr, r)
 	if err != nil {
@@ -135,14 +137,14 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 		return nil, err
 	}
 	defer p.calls.release(conn)
-	// A carrier might send ctx's deadline to the peer, whose error could then arrive before this side
-	// notices the deadline itself. So the call gets a context without one.
+	// Hide ctx's deadline from the carrier. It might send the deadline to the peer, whose timeout error could then
+	// arrive before this side notices the deadline itself.
 	callCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	waited := time.Since(began)
 	timeout := time.AfterFunc(t.o.Times.Call-waited, func() {
 		cancel(errSilent)
-		if waited < t.o.Times.Connect { // otherwise the peer has not had its full time
+		if waited < t.o.Times.Connect { // a call that was queued for long did not give the peer the full timeout
 			p.calls.close(errSilent) // the connection may be half open
 		}
 	})
@@ -153,7 +155,7 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
 	if errors.Is(err, ErrIdentity) {
-		conn.renewAt.Store(1) // the next connection may have another certificate
+		conn.renewAt.Store(1) // force a new connection, which may have another certificate
 	}
 	if err != nil && conn.ctx.Err() != nil {
 		cancel(context.Cause(conn.ctx)) // AfterFunc may not have run yet
@@ -166,8 +168,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	return reply, err
 }
 
-// invoke makes the call. It accepts the reply only from a process of the cluster, whose certificate
-// names the receiving member, if the request has one.
+// invoke makes the call. It accepts the reply only from a process of the same cluster whose certificate names r.To,
+// unless the request is a JoinRequest without a receiver.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
 	done, err := cc.awaitTurn(ctx, len(wire))
@@ -196,8 +198,7 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 	return reply, nil
 }
 
-// acquire returns the connection for a call, which it makes if there is none. The caller must
-// release it.
+// acquire returns the connection for a call, and creates one if necessary. The caller must release it.
 func (c *calls) acquire(cluster string) (*callConn, error) {
 	var unused *callConn
 	defer func() { unused.close(nil) }() // after the lock is released
@@ -207,7 +208,7 @@ func (c *calls) acquire(cluster string) (*callConn, error) {
 		if c.conn.inProgress == 0 {
 			unused = c.conn
 		}
-		c.conn = nil // otherwise its last call closes it
+		c.conn = nil // if calls are still in progress, the last of them closes the old connection
 	}
 	if c.conn == nil {
 		t := c.peer.t
@@ -234,7 +235,7 @@ func (c *calls) release(conn *callConn) {
 	conn.inProgress--
 	switch {
 	case conn.inProgress > 0:
-	case c.conn != conn: // it was replaced
+	case c.conn != conn: // conn has been replaced
 		unused = conn
 	default:
 		c.idle = time.AfterFunc(c.peer.t.o.Times.Idle, func() {
@@ -245,7 +246,8 @@ func (c *calls) release(conn *callConn) {
 	}
 }
 
-// detach returns the connection if the condition holds. Later calls get a new one.
+// detach removes and returns the current connection if condition returns true, and otherwise returns nil. Later calls
+// get a new connection.
 func (c *calls) detach(condition func() bool) *callConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -270,8 +272,7 @@ func (cc *callConn) close(cause error) {
 	}
 }
 
-// retryNow ends the carrier's pause before the next attempt to connect: the next call gets a new
-// connection.
+// retryNow closes a connection that is waiting to redial, so that the next call connects immediately.
 func (c *calls) retryNow() {
 	inBackoff := func() bool {
 		return c.conn.State() == BackingOff ||

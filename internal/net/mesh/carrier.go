@@ -1,9 +1,9 @@
-// Package mesh is what grpctransport and tcptransport share: queues and lanes, the handshake,
-// identity and certificates, the limits of incoming connections, name resolution, and liveness.
+// Package mesh contains the code that grpctransport and tcptransport share: send queues, the handshake, identity and
+// certificates, the limits on incoming connections, name resolution, and the detection of dead connections.
 //
-// Each of the two adds a carrier, which only moves bytes. For the dialing side it implements
-// [Carrier]. On the accepting side it calls [Transport.Authenticate], answers with
-// [Transport.Welcome], and goes on with [Transport.ServeStream] or [Transport.ServeCall].
+// Each of the two packages adds a carrier, which only moves bytes. For the dialing side, a carrier implements
+// [Carrier]. On the accepting side, it calls [Transport.Authenticate], answers with [Transport.Welcome], and
+// continues with [Transport.ServeStream] or [Transport.ServeCall].
 package mesh
 
 import (
@@ -11,16 +11,17 @@ import (
 	"net"
 )
 
-// Carrier makes connections to peers. It returns a peer's refusal as [DecodeRefusal] does.
+// Carrier makes connections to peers. If a peer rejects a connection, the carrier returns the error from
+// [DecodeRefusal].
 type Carrier interface {
-	// OpenStream makes a new connection, sends hello, and returns the peer's answer. When ctx ends, so
-	// does the stream, with all that waits for it.
+	// OpenStream makes a new connection, sends hello, and returns the peer's answer. Canceling ctx ends the stream,
+	// and unblocks all its methods.
 	OpenStream(ctx context.Context, to Route, hello Header) (OutStream, Greeting, error)
-	// NewCaller returns a connection for calls, without waiting until it is made.
+	// NewCaller returns a connection for calls, without waiting until it is established.
 	NewCaller(to Route, hello Header) (Caller, error)
 }
 
-// Route is the way to a peer.
+// Route is a peer's address, and the function that dials it.
 type Route struct {
 	Addr string
 	Dial func(ctx context.Context) (net.Conn, error)
@@ -28,11 +29,11 @@ type Route struct {
 
 // OutStream is the dialing end of a stream. One goroutine at a time sends, and one receives.
 type OutStream interface {
-	// Send may block, and does not keep the frame.
+	// Send sends a frame. It may block, and does not retain f.
 	Send(f *Outgoing) error
 	// Receive waits for a pong.
 	Receive(f *Incoming) error
-	// CloseSend ends the stream in an orderly way. Receive fails once the peer has got everything.
+	// CloseSend ends the stream in an orderly way. Receive fails once the peer has received all frames.
 	CloseSend() error
 	// Close closes the connection.
 	Close()
@@ -40,15 +41,15 @@ type OutStream interface {
 
 // EagerStream is an OutStream that can send without blocking.
 type EagerStream interface {
-	// TrySend writes as much of the frame as it can at once, and reports whether that was all. If not,
-	// the next call is Send or CloseSend, which writes the rest first, or returns the error.
+	// TrySend writes as much of the frame as it can without blocking, and reports whether it wrote all of it. If not,
+	// the next call must be Send or CloseSend, which first writes the rest, or returns the write error.
 	TrySend(f *Outgoing) bool
 }
 
 // InStream is the accepting end of a stream. One goroutine uses it.
 type InStream interface {
-	// Receive waits for a frame, or for more of a large one, which is then partial. It returns io.EOF
-	// only after the peer's CloseSend.
+	// Receive waits for a frame. If only another part of a large frame has arrived, it returns with partial set. It
+	// returns io.EOF only after the peer's CloseSend.
 	Receive(f *Incoming) (partial bool, err error)
 	// Send sends a pong.
 	Send(f *Outgoing) error
@@ -59,18 +60,18 @@ type Caller interface {
 	// Call sends an encoded request, and returns the reply, in buffer if it fits. If the connection
 	// fails, the error wraps [transport.ErrUnreachable].
 	Call(ctx context.Context, request, buffer []byte) ([]byte, Greeting, error)
-	// State must not block.
+	// State returns the state of the connection, without blocking.
 	State() CallerState
 	// Close ends the connection and its calls. It may be called more than once.
 	Close()
 }
 
-// CallerState says what becomes of the next call.
+// CallerState predicts what happens to the next call on a [Caller].
 type CallerState int
 
 // The states of a Caller.
 const (
-	Usable     CallerState = iota // it is sent, if need be over a new connection
-	BackingOff                    // it fails, until the carrier tries to connect again
-	Ended                         // it fails, and so do all after it
+	Usable     CallerState = iota // the call is sent, over a new connection if necessary
+	BackingOff                    // the call fails, until the carrier redials
+	Ended                         // the call fails, and so do all later calls
 )

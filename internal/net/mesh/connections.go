@@ -10,41 +10,46 @@ import (
 	"time"
 )
 
-// Limits of incoming connections. A connection is unproven until a member has authenticated over
+// These constants limit incoming connections. A connection is called unproven until a member has authenticated over
 // it.
 const (
 	// defaultDescriptors is the assumed descriptor limit where the system does not report one.
 	defaultDescriptors = 4096
-	// maxDefaultConnections is more than three for each of maxPeers.
+	// maxDefaultConnections caps the default connection limit. It allows three connections from each of maxPeers, and
+	// some more.
 	maxDefaultConnections = 4096
-	// maxUnproven is more than the health checks and new peers of one moment. It bounds what unknown
-	// clients can use: each connection costs a few goroutines and buffers, and unprovenBytes.
+	// maxUnproven limits the number of unauthenticated connections. It is more than health checks and new peers need
+	// at any moment. It bounds the resources of unknown clients: each connection costs a few goroutines and buffers,
+	// and unprovenBytes.
 	maxUnproven = 256
 
-	// unprovenBytes is how much an unproven connection may have pending. It has room for the largest
+	// unprovenBytes limits the incomplete messages on an unauthenticated connection. It is enough for the largest
 	// request, which may arrive before the headers have been checked.
 	unprovenBytes = 128 << 10
-	// pendingStep is how much a connection's pending bytes grow between two checks of the sum.
+	// pendingStep is how much a connection's pending bytes may grow before the total over all connections is checked
+	// again.
 	pendingStep = 256 << 10
-	// pendingShare is how many connections may have their maximum pending at the same time.
+	// pendingShare is the limit on the pending bytes of all connections together, as a multiple of the limit for one
+	// connection.
 	pendingShare = 4
 )
 
 // defaultMaxConnections leaves most descriptors to the log and the application.
 func defaultMaxConnections() int { return min(max(descriptorLimit()/4, 16), maxDefaultConnections) }
 
-// connTable holds the open incoming connections, and closes some when there are too many: first
-// unproven ones, then one from the address that has the most. So a member always gets in.
+// connTable tracks the open incoming connections. When there are too many, it closes unauthenticated connections
+// first, and then a connection from the address that has the most. This keeps other clients from locking a member
+// out.
 type connTable struct {
 	max        int
-	maxPending int64         // bytes, of all connections together
-	maxTime    time.Duration // for one write
-	closed     atomic.Uint64 // connections closed to make room
+	maxPending int64         // limits the pending bytes of all connections together
+	maxTime    time.Duration // the timeout for one write
+	closed     atomic.Uint64 // counts the connections closed to stay within the limits
 	warn       func(c net.Conn, reason string)
 
 	mu       sync.Mutex
-	open     map[net.Addr]*Conn // by the remote address, of which each has its own
-	unproven []*Conn            // the oldest first
+	open     map[net.Addr]*Conn // by remote address; see distinctAddr
+	unproven []*Conn            // the unauthenticated connections, oldest first
 	origins  map[netip.Prefix]*origin
 }
 
@@ -64,8 +69,8 @@ func newConnTable(o *Options, warn func(net.Conn, string)) *connTable {
 	return t
 }
 
-// maxPendingBytes is how much a member's connection may have pending: what flow control allows on
-// two streams, with a large message on each.
+// maxPendingBytes returns how many bytes of incomplete messages an authenticated connection may have: two streams,
+// each with a full flow control window and a message of the largest size.
 func (o *Options) maxPendingBytes() int {
 	return 2 * (WindowBytes + MaxFrameBytes(o.MaxMessageBytes))
 }
@@ -73,20 +78,21 @@ func (o *Options) maxPendingBytes() int {
 // Conn is an incoming connection.
 type Conn struct {
 	net.Conn
-	remote     net.Addr // the key in the table
+	remote     net.Addr // the key in table.open
 	table      *connTable
 	from       *origin
 	writeTimer *time.Timer // closes the connection when a write takes too long
-	closed     bool        // guarded by the table's lock
+	closed     bool        // guarded by table.mu
 
-	// Bytes that were received and are not part of a complete message yet.
+	// pending counts the received bytes that are not part of a complete message yet. maxPending is their limit.
 	pending, maxPending atomic.Int64
 }
 
-// Limit returns a listener that keeps to the limits of incoming connections. Each is a [*Conn].
+// Limit wraps l in a listener that enforces the limits on incoming connections. Each connection that it accepts is a
+// [*Conn].
 func (t *Transport) Limit(l net.Listener) net.Listener { return boundedListener{l, t.connections} }
 
-// boundedListener registers what it accepts.
+// boundedListener adds each accepted connection to table.
 type boundedListener struct {
 	net.Listener
 	table *connTable
@@ -111,7 +117,8 @@ func (l boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// add registers a connection and returns the one that must be closed to make room, or nil.
+// add registers raw as c. If that exceeds a limit, it also returns a victim for the caller to close, which may be c
+// itself.
 func (t *connTable) add(raw net.Conn) (c, victim *Conn) {
 	c = &Conn{Conn: raw, remote: distinctAddr(raw.RemoteAddr()), table: t}
 	c.writeTimer = time.AfterFunc(time.Hour, func() { _ = raw.Close() })
@@ -139,7 +146,7 @@ func (t *connTable) add(raw net.Conn) (c, victim *Conn) {
 	return c, t.pickMember(c)
 }
 
-// pickUnproven returns the oldest unproven connection of the origin that has the most of them.
+// pickUnproven returns the oldest unauthenticated connection from the origin that has the most such connections.
 func (t *connTable) pickUnproven() *Conn {
 	victim := t.unproven[0]
 	for _, c := range t.unproven {
@@ -150,8 +157,8 @@ func (t *connTable) pickUnproven() *Conn {
 	return victim
 }
 
-// pickMember returns a connection of the origin that has the most: the new one c, if it has that
-// origin.
+// pickMember returns a connection from the origin that has the most connections. It prefers the new connection c in a
+// tie.
 func (t *connTable) pickMember(c *Conn) *Conn {
 	victim := c
 	for _, other := range t.open {
@@ -219,8 +226,8 @@ func (t *connTable) lookup(a net.Addr) *Conn {
 	return t.open[a]
 }
 
-// setMember notes that a member has authenticated over the connection, which may then have
-// maxPending bytes pending.
+// setMember records that a member has authenticated over the connection, and raises its limit on pending bytes to
+// maxPending.
 func (c *Conn) setMember(maxPending int) {
 	if c == nil || c.maxPending.Swap(int64(maxPending)) != unprovenBytes {
 		return
@@ -230,7 +237,8 @@ func (c *Conn) setMember(maxPending int) {
 	c.table.forgetUnproven(c)
 }
 
-// Received counts bytes that were read. After an error the connection must be closed.
+// Received adds n bytes to the connection's pending bytes. If they exceed the limit, it returns an error, and the
+// caller must close the connection.
 func (c *Conn) Received(n int) error {
 	pending, most := c.pending.Add(int64(n)), c.maxPending.Load()
 	if pending > most {
@@ -243,8 +251,8 @@ func (c *Conn) Received(n int) error {
 	return nil
 }
 
-// closeLargest closes the connection with the most pending bytes if all connections together have
-// too many. It adds them up anew each time, which is simpler than to keep a sum.
+// closeLargest closes the connection with the most pending bytes if all connections together have too many. It
+// recomputes the total each time, which is simpler than maintaining it.
 func (t *connTable) closeLargest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -260,12 +268,13 @@ func (t *connTable) closeLargest() {
 	if sum > t.maxPending {
 		t.closed.Add(1)
 		t.warn(victim, "messages that are not complete take too much memory")
-		victim.pending.Store(0) // the carrier is about to drop them
+		victim.pending.Store(0) // the carrier is about to free these bytes
 		victim.Abort()
 	}
 }
 
-// Consumed subtracts a complete message of n bytes, and what a carrier may add to it.
+// Consumed subtracts a complete message of n bytes from the pending bytes, along with an allowance for the carrier's
+// framing.
 func (c *Conn) Consumed(n int) {
 	if c != nil && c.pending.Add(-int64(n+n/512+32)) < 0 {
 		c.pending.Store(0)

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// descriptorLimit is how many files and sockets this process may have open. Go has raised it to the
-// hard limit.
+// descriptorLimit returns how many files and sockets this process may have open. The Go runtime has already raised
+// the soft limit to the hard limit.
 func descriptorLimit() int {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/internal/net/certs"
 )
 
-// CertificateExpires implements [transport.Diagnoser]. It knows the certificates that stand in the
-// configuration, and not what GetCertificate would return.
+// CertificateExpires implements [transport.Diagnoser]. It considers only the certificates in tls.Config.Certificates,
+// not those that GetCertificate would return.
 func (t *Transport) CertificateExpires() time.Time {
 	if at := t.expires.Load(); at != 0 {
 		return time.Unix(at, 0)
@@ -17,8 +17,8 @@ func (t *Transport) CertificateExpires() time.Time {
 	return time.Time{}
 }
 
-// watchCertificate logs when the certificate of this process, or an authority in its chain, is
-// about to expire, and when it has. Nothing else shows it in time: all goes well until the last
+// watchCertificate logs a warning when the certificate of this process, or an authority in its chain, is about to
+// expire, and again when it has expired. There is no other advance sign, since connections work until the last
 // moment.
 func (t *Transport) watchCertificate() {
 	for told := ""; ; {
@@ -36,7 +36,7 @@ func (t *Transport) watchCertificate() {
 		told = problem
 		t.expires.Store(expires)
 		pause := t.o.Times.Certificate
-		if problem != "" { // an operator who renews it waits for the warning to end
+		if problem != "" { // check more often, so that the warning clears soon after a renewal
 			pause = min(pause, t.o.Times.Renewal)
 		}
 		select {
@@ -47,7 +47,8 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// expiryProblem is empty while the first certificate to expire has a quarter of its time left.
+// expiryProblem returns a warning about limit, the first certificate to expire in the chain of own. It returns ""
+// while more than a quarter of limit's validity period is left.
 func expiryProblem(own, limit *x509.Certificate) string {
 	which := "the certificate of this process"
 	if !limit.Equal(own) {

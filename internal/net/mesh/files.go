@@ -17,7 +17,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// tlsFiles are the files of [WithTLSFiles].
+// tlsFiles loads, checks and reloads the files of [WithTLSFiles].
 type tlsFiles struct {
 	o     *Options
 	paths [3]string // certificate, key, authorities
@@ -26,23 +26,22 @@ type tlsFiles struct {
 	used    *fileSet
 	cluster string
 	groups  map[raft.GroupID]raft.PeerID
-	ids     map[raft.PeerID]int // whom the certificate has to name, and in how many groups
-	host    string              // of [Transport.Addr]
+	ids     map[raft.PeerID]int // the members that the certificate must name, each with its number of groups
+	host    string              // the host in [Transport.Addr]
 	told    string              // the problem that was logged last
 }
 
-// fileSet is what the files held at one time.
+// fileSet is the parsed content of the three TLS files at one time.
 type fileSet struct {
 	files   [3]certs.File
 	chain   certs.Chain
 	config  *tls.Config
-	skipped []error // one for each block that can't be read
-	passed  bool    // it was checked for the present members
+	skipped []error // an error for each PEM block that can't be parsed
+	passed  bool    // the set has passed tlsFiles.check for the currently registered members
 }
 
-// WatchCertificate returns a tls.Config.GetCertificate for another server of the process, which
-// clients reach at host. It follows the files by the rules of [WithTLSFiles]. Errors and log lines
-// begin with name.
+// WatchCertificate returns a tls.Config.GetCertificate for another server of this process, which clients reach at
+// host. It reloads the files in the same way as [WithTLSFiles]. Errors and log lines begin with name.
 func WatchCertificate(
 	name string, log *slog.Logger, host, certificate, key, authorities string,
 ) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
@@ -54,7 +53,8 @@ func WatchCertificate(
 	}, errors.Join(o.errs...)
 }
 
-// register adds a member that peers reach at addr, and logs if they will refuse it. f may be nil.
+// register adds a member that peers reach at addr, and logs a warning if peers will reject its certificate. f may be
+// nil.
 func (f *tlsFiles) register(m transport.Member, addr string) {
 	if f == nil {
 		return
@@ -91,7 +91,8 @@ func (f *tlsFiles) current() *tls.Config {
 	return f.used.config
 }
 
-// refresh switches to the files on disk, unless they are worse than those in use.
+// refresh switches to the files on disk, unless they can't be parsed, or they fail the checks that the files in use
+// still pass.
 func (f *tlsFiles) refresh() {
 	next, err := f.read()
 	if err == nil && !next.passed {
@@ -107,7 +108,7 @@ func (f *tlsFiles) refresh() {
 		f.used, f.told = next, ""
 	case next == nil || next != f.used && f.check(f.used) == nil:
 		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
-	default: // there is nothing to lose, and peers may trust more than this process does
+	default: // the files in use fail too, and peers may trust more authorities than this process does
 		f.used = next
 		f.warn("peers are likely to refuse the certificate of this process: replace it", err)
 	}
@@ -120,7 +121,7 @@ func (f *tlsFiles) warn(message string, err error) {
 	}
 }
 
-// read returns what the files hold: f.used, if they have not changed.
+// read reads and parses the files. It returns f.used if they have not changed.
 func (f *tlsFiles) read() (_ *fileSet, err error) {
 	var files [3]certs.File
 	same := f.used != nil
@@ -150,9 +151,9 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 	return s, nil
 }
 
-// maySkip reports whether the rest of files with unreadable blocks may be used. A group may have
-// run with such blocks for years, so they stop neither a start nor a renewal. But a new one may be
-// part of a file that is half written.
+// maySkip reports whether files with that many unparsable blocks may be used, given their remaining content rest. A
+// group may have run with such blocks for years, so they prevent neither a start nor a renewal. But a new unparsable
+// block may mean that a file is only half written.
 func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
 	if f.used != nil {
 		return blocks <= len(f.used.skipped)
@@ -179,7 +180,8 @@ func parseFiles(files [3]certs.File) (*fileSet, error) {
 	}}, nil
 }
 
-// check returns why a peer with the same authorities and options would refuse the certificate.
+// check returns the error with which a peer that has the same authorities and options would reject the certificate in
+// s.
 func (f *tlsFiles) check(s *fileSet) error {
 	paths, err := s.chain.Verify(s.config.RootCAs, time.Now())
 	if err != nil {
@@ -196,8 +198,8 @@ func (f *tlsFiles) check(s *fileSet) error {
 			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, id)
 		}
 	}
-	// Peers may dial another name than the one that this process knows. So the host counts only if
-	// the certificate in use has it.
+	// Peers may dial a different name than the one that this process knows. So require the host name only if the
+	// certificate in use has it.
 	if f.used.chain[0].VerifyHostname(f.host) != nil {
 		return nil
 	}

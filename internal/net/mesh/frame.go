@@ -11,7 +11,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// A frame is what a stream carries at a time, little endian; a message's own checksum guards it:
+// A frame is the unit that a stream carries. It needs no checksum, because each message has its own. Its layout, in
+// little endian, is:
 //
 //	0  version  uint8, 1
 //	1  flags    uint8, see below. Others are ignored
@@ -21,25 +22,25 @@ const (
 	FrameHeadBytes = 2
 	lengthBytes    = 4
 
-	flagPing    = 1 // answer this with a pong
+	flagPing    = 1 // the receiver must answer with a pong
 	flagPong    = 2
-	flagPartial = 4 // with flagPong: only a part of a frame has arrived so far
-// 8 and 16 are taken by grpctransport.
+	flagPartial = 4 // set in a pong if only part of a frame has arrived so far
+// Flags 8 and 16 are used by grpctransport.
 )
 
-// LargeBytes is the size above which the messages of a frame may take long on a slow link. A
-// carrier lets the receiver see such a frame arrive, in steps of at most this size.
+// LargeBytes is the size above which a frame may take long to arrive on a slow link. A carrier reports the progress
+// of such a frame to the receiver, in steps of at most this size.
 const LargeBytes = 32<<10 - 16
 
 // Outgoing is a frame to be sent.
 type Outgoing struct {
 	Flags byte
 	Msgs  []raft.Message
-	Bytes int  // what msgs take, lengths included; at most
-	Whole bool // the receiver is of revision 0, and takes no pieces
+	Bytes int  // an upper bound on the encoded size of Msgs, including their length prefixes
+	Whole bool // the frame must not be split into pieces, because the receiver is of protocol revision 0
 }
 
-// Append appends the frame's encoding, of at most FrameHeadBytes and f.Bytes.
+// Append appends the frame's encoding to b. It adds at most FrameHeadBytes + f.Bytes bytes.
 func (f *Outgoing) Append(b []byte) []byte {
 	b = append(b, FrameVersion, f.Flags)
 	for i := range f.Msgs {
@@ -55,8 +56,7 @@ func (f *Outgoing) Append(b []byte) []byte {
 // second.
 const maxMalformed = 16
 
-// Incoming is a received frame. Each message owns its memory, of just its size: nothing refers to
-// the carrier's buffers.
+// Incoming is a received frame. Each message has its own allocation, and does not refer to the carrier's buffers.
 type Incoming struct {
 	Flags           byte
 	MaxMessageBytes int
@@ -64,15 +64,15 @@ type Incoming struct {
 
 	Msgs         []raft.Message
 	Bytes        int
-	unknown      int   // intact messages of a later release, which are not in msgs
-	malformed    int   // messages that did not decode, and are not in msgs
-	malformedErr error // the last one's
+	unknown      int   // counts intact messages of kinds from a later release, which are left out of Msgs
+	malformed    int   // counts messages that did not decode, which are left out of Msgs
+	malformedErr error // the error of the last malformed message
 
 	head  [lengthBytes]byte
-	spare []byte // memory of an earlier message, to which that does not refer
+	spare []byte // a reusable buffer, to which no decoded message refers
 }
 
-// Decode reads a frame from r, which has that many bytes in memory.
+// Decode reads a frame of size bytes from r, which must have all of them in memory.
 func (f *Incoming) Decode(r io.Reader, size int) error {
 	if _, err := io.ReadFull(r, f.head[:FrameHeadBytes]); err != nil {
 		return fmt.Errorf("%w: frame of %d bytes", raft.ErrCorrupt, size)
@@ -101,7 +101,7 @@ func (f *Incoming) Decode(r io.Reader, size int) error {
 	return nil
 }
 
-// maxSpareBytes is more than a heartbeat or a reply takes.
+// maxSpareBytes limits the buffer that Incoming keeps for reuse. It is enough for a heartbeat or a reply.
 const maxSpareBytes = 1 << 10
 
 func (f *Incoming) decodeMessage(r io.Reader, size int) error {

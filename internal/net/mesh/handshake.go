@@ -14,10 +14,10 @@ import (
 // own address. Unknown fields are ignored.
 type Header map[string][]string
 
-// Greeting is what the other end has shown in a handshake. Nothing in it has been checked.
+// Greeting is what the other end presented in a handshake. None of it has been verified yet.
 type Greeting struct {
 	Header Header
-	TLS    *tls.ConnectionState // nil: no TLS
+	TLS    *tls.ConnectionState // nil without TLS
 }
 
 // IsHello reports whether the header is that of a handshake.
@@ -33,7 +33,7 @@ const (
 	keyCluster  = "jraft-cluster"
 	keyAddr     = "jraft-addr"
 	keyExpires  = "jraft-expires"  // milliseconds until the dialing side's certificate expires
-	keyRevision = "jraft-revision" // the newest that the receiving side of a stream understands
+	keyRevision = "jraft-revision" // the newest protocol revision that the receiving side of a stream understands
 	keyLane     = "jraft-lane"
 
 	laneControl = "control"
@@ -84,7 +84,7 @@ type Remote struct {
 	cluster string
 	lane    string
 	conn    *Conn // may be nil
-	peer    *peer // for the address that it names as its own; may be nil
+	peer    *peer // the peer for the address that the remote process advertises; may be nil
 }
 
 // Authenticate checks the peer's certificate, and then its header. conn is nil if the connection
@@ -106,7 +106,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
 		if r.peer = t.peer(addr); r.peer != nil {
 			r.peer.source.note(conn, r.lane)
-			r.peer.retryNow() // it is up
+			r.peer.retryNow() // the peer is evidently running, so skip any backoff
 		}
 	}
 	return r, nil
@@ -125,7 +125,7 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 	return err
 }
 
-// Welcome returns the header that answers that of an authenticated peer.
+// Welcome returns the handshake header with which to answer an authenticated peer.
 func (t *Transport) Welcome(r *Remote) Header {
 	h := newHello(r.cluster, t.Addr())
 	if r.ids != nil {

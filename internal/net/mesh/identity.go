@@ -11,19 +11,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrIdentity: a certificate is missing, has expired, or names other members.
+// ErrIdentity means that a certificate is missing, has expired, or does not name the expected member.
 var ErrIdentity = errors.New("certificate rejected")
 
-// identity is what a certificate proves. The zero value is for a connection without TLS, which may
-// send for any member.
+// identity is the set of members that a certificate authenticates. The zero value is for a connection without TLS,
+// which may send on behalf of any member.
 type identity struct {
-	ids     map[raft.PeerID]bool // nil: any
+	ids     map[raft.PeerID]bool // nil allows any member
 	expires time.Time
 }
 
 func (i *identity) allows(id raft.PeerID) bool { return i.ids == nil || i.ids[id] }
 
-// remaining returns the time until the certificate expires: forever if there is none.
+// remaining returns the time until the certificate expires, or forever if there is no certificate.
 func (i *identity) remaining() time.Duration {
 	if i.ids == nil {
 		return forever
@@ -33,7 +33,7 @@ func (i *identity) remaining() time.Duration {
 
 const (
 	forever    = 100 * 365 * 24 * time.Hour
-	renewPause = 500 * time.Millisecond // the shortest, between two attempts to replace a connection
+	renewPause = 500 * time.Millisecond // the minimum time between two attempts to replace a connection
 )
 
 // identify returns the members of the cluster that the peer's certificate names.
@@ -72,8 +72,8 @@ func (o *Options) namedIn(s tls.ConnectionState, cluster string) ([]raft.PeerID,
 	return callNames(o.names, s)
 }
 
-// callNames calls the application's function. It gets certificates of anybody who connects, and
-// must not crash the process if it does not expect one.
+// callNames calls the function from WithIdentity, and turns a panic into an error. That function sees the certificate
+// of any client, and an unexpected certificate must not crash the process.
 func callNames(names func(tls.ConnectionState) ([]raft.PeerID, error), s tls.ConnectionState) (
 	ids []raft.PeerID, err error) {
 	defer func() {
@@ -110,8 +110,8 @@ func expiry(s *tls.ConnectionState) time.Time {
 	return certs.Limit(s.VerifiedChains).NotAfter
 }
 
-// firstExpiry returns when the first of the two certificates of a connection expires. The peer's
-// header has the time for that of this process.
+// firstExpiry returns when the first of a connection's two certificates expires. The peer reports the remaining
+// validity of this process's certificate in header.
 func firstExpiry(header Header, peer *identity) time.Time {
 	left := peer.remaining()
 	if ms, err := strconv.ParseInt(single(header, keyExpires), 10, 64); err == nil && ms >= 0 {
@@ -120,8 +120,8 @@ func firstExpiry(header Header, peer *identity) time.Time {
 	return time.Now().Add(left)
 }
 
-// renewalDelay returns how long to wait before a connection is replaced: three quarters of its
-// time, which leaves time for more attempts.
+// renewalDelay returns how long to wait before replacing a connection whose certificate expires. It is three quarters
+// of the remaining time, which leaves time for further attempts.
 func renewalDelay(expires time.Time) time.Duration {
 	return max(time.Until(expires)/4*3, renewPause)
 }

@@ -10,23 +10,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxSenders is how many ids are remembered for a stream.
+// maxSenders limits the member ids that are remembered for one stream.
 const maxSenders = 64
 
-// inbound is a stream that a peer sends over.
+// inbound is the receiving side of a message stream from a peer.
 type inbound struct {
 	t      *Transport
 	stream InStream
 	*Remote
 	counters *counters
-	pingTime *time.Timer // ends the stream when nothing arrives
+	pingTime *time.Timer // ends the stream if no pong has been sent for Times.Orphan
 	pongedAt time.Time
 	warned   bool
-	senders  map[raft.PeerID]raft.GroupID // who sent over it; only for the receiving goroutine
+	senders  map[raft.PeerID]raft.GroupID // the members that have sent on this stream; used only by the receiving goroutine
 }
 
-// ServeStream receives messages until the stream ends or falls silent, or the transport is closed.
-// The carrier must then end the stream, and tell the peer the error.
+// ServeStream receives messages until the stream ends or times out, or the transport is closed. The carrier must then
+// end the stream, and send any error to the peer.
 func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 	in := &inbound{t: t, stream: stream, Remote: r, counters: new(counters),
 		senders: make(map[raft.PeerID]raft.GroupID)}
@@ -36,8 +36,8 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 	done := make(chan error, 1)
 	in.pingTime = time.NewTimer(t.o.Times.Orphan)
 	defer in.pingTime.Stop()
-	// The goroutine ends a little after this function: the carrier has to end its Receive first. Close
-	// waits for it.
+	// The goroutine may outlive this function until the carrier ends the stream, which unblocks Receive. Close waits
+	// for it.
 	if !t.Spawn(func() { done <- in.receive() }) {
 		return ErrShutdown
 	}
@@ -80,8 +80,8 @@ func (in *inbound) receive() error {
 	}
 }
 
-// confirm answers a ping. On a slow link pings wait behind data, so data gets a pong, too, a few
-// times between two pings.
+// confirm answers a ping with a pong. On a slow link, pings are delayed behind data, so data on the bulk stream is
+// also acknowledged with a pong, up to four times per ping interval.
 func (in *inbound) confirm(f *Incoming, partial bool) error {
 	o := in.t.o
 	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&
@@ -98,8 +98,8 @@ func (in *inbound) confirm(f *Incoming, partial bool) error {
 	return in.stream.Send(&pong)
 }
 
-// deliver hands the messages of a frame to the members here, except those whose sender the peer's
-// certificate does not name.
+// deliver passes the messages of a frame to the local members. It drops messages whose sender is not named in the
+// peer's certificate.
 func (in *inbound) deliver(f *Incoming) {
 	msgs, refused := f.Msgs, f.malformed
 	if in.ids != nil {

@@ -11,44 +11,47 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Reasons for ending a stream.
+// These errors are causes for ending a stream.
 var (
 	ErrConnectTime = errors.New("timeout while connecting")
 	errSilent      = errors.New("the peer does not answer")
 )
 
-// lane is one of the two ways to a peer: control or bulk. It has a queue and, while it is
-// needed, a goroutine with a connection and a stream of its own.
+// lane is one of the two message channels to a peer: bulk for entries and commands, or control for everything else.
+// It has a queue and, while it is needed, a goroutine with its own connection and stream.
 //
-// When the peer falls silent the lane closes the whole connection, because a new stream over a
-// half-open connection would be dead, too. Each attempt makes a new connection, so that the lane
-// decides about the pauses between them, and not the carrier.
+// When the peer stops answering, the lane closes the whole connection, because a new stream over a half-open
+// connection would be dead too. Each attempt makes a new connection, so that the lane controls the backoff, and not
+// the carrier.
 type lane struct {
 	t     *Transport
 	peer  *peer
 	name  string
 	queue *queue
-	retry chan struct{} // capacity 1: ends the pause before the next attempt
+	retry chan struct{} // a signal that ends the current backoff
 
-	unconfirmed atomic.Bool               // a stream has ended with a large frame in flight
-	lateAt      atomic.Pointer[time.Time] // when a stream with large frames was last overdue
+	// unconfirmed is true if a stream to a peer of revision 0 ended with a large frame in flight, and no large frame
+	// has been acknowledged since.
+	unconfirmed atomic.Bool
+	// lateAt is when a stream with large frames last exceeded Times.Silence, or nil. See slowLinkFactor.
+	lateAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	running bool
-	failure error                   // why the running lane has no stream, if it has tried
+	failure error                   // why the running lane has no stream, or nil if no attempt has failed
 	abort   context.CancelCauseFunc // ends the current session; nil if there is none
 
 	// Only the running goroutine uses these.
 	backoff time.Duration
-	problem string // what the last logged error was about; empty once connected
+	problem string // the category of the last logged error; empty once connected
 
-	// Whoever holds writing takes frames from the queue and sends them.
+	// writing must be held to take messages from the queue and send them. It guards current and frame.
 	writing sync.Mutex
 	current *outbound // nil while there is no stream
 	frame   Outgoing
 }
 
-// start starts the lane's goroutine unless it runs.
+// start starts the lane's goroutine unless it is already running.
 func (l *lane) start() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,9 +60,9 @@ func (l *lane) start() {
 	}
 }
 
-// stopIfIdle marks the goroutine as stopped if the lane is not needed, and returns whether it
-// did. A message that is queued later starts a new one. A lane that has failed while the other one
-// works keeps trying, so that [Transport.PeerError] is up to date.
+// stopIfIdle marks the goroutine as stopped if the lane is not needed, and reports whether it did. Queuing a message
+// later starts a new goroutine. A lane that has failed while the peer's other lane works keeps retrying, so that
+// [Transport.PeerError] stays up to date.
 func (l *lane) stopIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,19 +103,20 @@ func (l *lane) run() {
 		l.setFailure(err)
 		l.report(err)
 		if !connected {
-			// The queued messages would be stale by the next attempt. Members repeat what matters.
+			// Drop the queued messages, which would be stale by the next attempt. Members resend the ones that
+			// matter.
 			l.peer.counters.dropped.Add(uint64(l.queue.drain()))
 		}
 		times := &l.t.o.Times
 		switch {
 		case connected && time.Since(opened) > times.BackoffMax:
-			l.backoff = 0 // it was connected for a while: try again at once
+			l.backoff = 0 // the connection worked for a while, so retry at once
 		default:
 			l.backoff = min(max(2*l.backoff, times.BackoffMin), times.BackoffMax)
 		}
 		retry := l.retry
 		if errors.Is(err, ErrIdentity) {
-			retry = nil // two peers that reject each other would wake each other without end
+			retry = nil // ignore wake-ups, or two peers that reject each other would retry in a tight loop
 		}
 		select {
 		case <-time.After(l.backoff):
@@ -123,8 +127,8 @@ func (l *lane) run() {
 	}
 }
 
-// session connects and sends. It returns an error when the stream breaks, and nil when it has been
-// idle for a while. Before a certificate expires it switches to a new connection.
+// session connects, and sends the queued messages. It returns an error when the stream breaks, and nil when the
+// stream has been idle for a while. Before a certificate expires, it switches to a new connection.
 func (l *lane) session() (connected bool, err error) {
 	ctx, cancel := context.WithCancelCause(l.t.ctx)
 	defer cancel(nil)
@@ -147,7 +151,7 @@ func (l *lane) session() (connected bool, err error) {
 			s.close()
 			return true, err
 		case next == nil:
-			s.drain() // so the peer knows that this process is not gone
+			s.drain() // end the stream cleanly, so that the peer does not suspect that this process died
 			return true, nil
 		}
 		if !l.t.Spawn(s.drain) {
@@ -163,7 +167,7 @@ func (l *lane) setAbort(abort context.CancelCauseFunc) {
 	l.abort = abort
 }
 
-// retryNow ends the pause before the next attempt.
+// retryNow ends the current backoff.
 func (l *lane) retryNow() {
 	select {
 	case l.retry <- struct{}{}:
@@ -180,7 +184,7 @@ func (l *lane) end(cause error) {
 	}
 }
 
-// report logs an error, but not again for each attempt.
+// report logs a connection error, unless the previous attempt failed with the same category of error.
 func (l *lane) report(err error) {
 	about := "connection"
 	for _, known := range []error{raft.ErrWrongCluster, transport.ErrWireVersion, ErrIdentity} {

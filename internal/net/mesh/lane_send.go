@@ -35,8 +35,8 @@ func (l *lane) send(msgs []raft.Message, bulk bool) {
 	}
 }
 
-// sendNow sends the queue from the caller's goroutine, if that takes one small write that doesn't
-// block. It saves waking the lane's goroutine, and reports whether that has nothing left to do.
+// sendNow sends the queued messages from the caller's goroutine if that takes only one small, non-blocking write.
+// This saves waking the lane's goroutine. It reports whether all messages were sent.
 func (l *lane) sendNow() bool {
 	if !l.writing.TryLock() {
 		return false
@@ -57,8 +57,8 @@ func (l *lane) sendNow() bool {
 	return !s.unfinished
 }
 
-// sendLoop sends the queued messages, each time as many as fit in a frame. It returns a new
-// connection to switch to, when a certificate is about to expire.
+// sendLoop sends the queued messages, as many per frame as fit. When a certificate is about to expire, it returns a
+// new connection to switch to. It returns nil and no error when the stream has been idle for Times.Idle.
 func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	tick := time.NewTicker(l.t.o.Times.Ping)
 	defer tick.Stop()
@@ -74,13 +74,13 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	for last := time.Now(); ; {
 		wake := l.queue.wake
 		if err := l.sendFrame(s, ping); err != nil {
-			// The stream has ended. The receiving goroutine is about to learn why.
+			// The stream has ended. Wait for the receiving goroutine, which learns the cause.
 			<-s.ctx.Done()
 			return nil, context.Cause(s.ctx)
 		}
 		ping = 0
 		if !l.queue.empty() {
-			wake = more // the other cases get their turn first
+			wake = more // don't block, but give the other cases a chance to run
 		}
 		select {
 		case <-wake:
@@ -121,7 +121,8 @@ func (l *lane) sendFrame(s *outbound, flags byte) error {
 	return err
 }
 
-// fill makes l.frame of up to limit bytes of the queue, and reports whether it says anything.
+// fill moves up to limit bytes of queued messages into l.frame. It reports whether the frame has any messages or
+// flags to send.
 func (l *lane) fill(s *outbound, flags byte, limit int) bool {
 	f := &l.frame
 	f.Flags = flags
@@ -135,7 +136,7 @@ func (l *lane) fill(s *outbound, flags byte, limit int) bool {
 	return len(f.Msgs) > 0 || f.Flags != 0
 }
 
-// count counts the messages of l.frame as sent or dropped, and lets go of them.
+// count counts the messages of l.frame as sent or dropped, and clears the references to them.
 func (l *lane) count(err error) {
 	c, f := &l.peer.counters, &l.frame
 	if err != nil {

@@ -13,8 +13,8 @@ func (o *Options) openListener(addr string) (net.Listener, error) {
 	return &closableListener{Listener: o.listener, closed: make(chan struct{})}, nil
 }
 
-// closableListener ends Accept on Close, which the listeners of some multiplexers don't. A
-// server that stops waits for that.
+// closableListener makes Close unblock Accept, which the listeners of some multiplexers don't do. A stopping server
+// waits for Accept to return.
 type closableListener struct {
 	net.Listener
 	once   sync.Once
@@ -55,8 +55,8 @@ func (l *closableListener) Close() (err error) {
 	return err
 }
 
-// distinctAddr returns a copy of an address that equals no other, so that it identifies its
-// connection. Those of pipes and multiplexed streams may all be equal, or nil.
+// distinctAddr returns a copy of a that compares unequal to every other address, so that it can identify its
+// connection. The addresses of pipes and multiplexed streams may otherwise all be equal, or nil.
 func distinctAddr(a net.Addr) net.Addr {
 	if tcp, ok := a.(*net.TCPAddr); ok && tcp != nil {
 		return new(*tcp)

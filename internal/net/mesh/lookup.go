@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// WithLookup has f asked for the addresses of a host before the name servers. They are asked only
-// if f fails, and does not say that the name is not found.
+// WithLookup makes the transport resolve host names with f first. It falls back to DNS only if f fails with an error
+// other than "not found".
 func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) Option {
 	return func(o *Options) {
 		next := o.lookup
@@ -22,9 +22,9 @@ func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) 
 // lookupIP resolves a host. Its error says IsNotFound only if the name servers have denied the name
 // in every domain of the search list.
 //
-// Go's resolver goes on when the server of one domain fails, and then reports what was said of the
-// bare name, which is usually that it does not exist. So a strict resolver has to confirm that. It
-// can't be the only one: it gives up at a broken domain, or at a server that fails only for IPv6.
+// Go's resolver continues when the server for one search domain fails, and then reports the result for the bare name,
+// which is usually "not found". So a strict resolver must confirm that result. The strict resolver can't be used
+// alone, because it gives up at a broken domain, or at a server that fails only for IPv6.
 func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	usual := net.DefaultResolver
 	addrs, err := usual.LookupIPAddr(ctx, host)
@@ -46,8 +46,8 @@ func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	return strict.LookupIPAddr(ctx, host)
 }
 
-// nameServerConn turns REFUSED into SERVFAIL, the only code at which a strict resolver stops. Some
-// caches refuse a question while they can't reach their own servers.
+// nameServerConn rewrites the DNS response code REFUSED to SERVFAIL, the only code at which a strict resolver stops.
+// Some DNS caches answer REFUSED while they can't reach their upstream servers.
 type nameServerConn struct{ *net.UDPConn }
 
 // Read implements [net.Conn].

@@ -20,51 +20,52 @@ type Option func(*Options)
 
 // Options are the settings that all transports have.
 type Options struct {
-	name            string // of the public package; errors and log lines begin with it
+	name            string // the name of the public package, which prefixes errors and log lines
 	cluster         string
 	pinned          bool
 	advertise       string
-	TLS             TLSSource // nil: no TLS
-	files           *tlsFiles // nil: TLS does not come from files
+	TLS             TLSSource // nil without TLS
+	files           *tlsFiles // nil unless WithTLSFiles was used
 	names           func(tls.ConnectionState) ([]raft.PeerID, error)
-	MaxConnections  int // 0: derived from the descriptor limit
+	MaxConnections  int // if 0, the limit is derived from the descriptor limit
 	dialer          func(ctx context.Context, addr string) (net.Conn, error)
 	lookup          func(ctx context.Context, host string) ([]net.IPAddr, error)
 	revision        envelope.Revision
-	listener        net.Listener // nil: a TCP port
+	listener        net.Listener // if nil, Listen opens a TCP port
 	MaxMessageBytes int
 	queueBytes      int
 	Logger          *slog.Logger
 	Times           Times
-	errs            []error // of wrong options; Listen returns them
+	errs            []error // errors about invalid options, which New returns
 }
 
-// Convert returns an option as that of a public transport, for options that users don't get.
+// Convert converts opt to the Option type of a public transport. It lets this module pass options that the public
+// package does not export.
 func Convert[O ~func(T), T interface{ Apply(Option) }](opt Option) O {
 	return func(options T) { options.Apply(opt) }
 }
 
-// Require adds an error unless ok.
+// Require records problem as an invalid option unless ok is true.
 func (o *Options) Require(ok bool, problem string) {
 	if !ok {
 		o.errs = append(o.errs, errors.New(o.name+": "+problem))
 	}
 }
 
-// Times are the time limits of streams.
+// Times are the timeouts and intervals of a transport.
 type Times struct {
-	Connect     time.Duration // for dialing, TLS and the handshake
-	BackoffMin  time.Duration // before the second attempt in a row; doubles
+	Connect     time.Duration // limits dialing, TLS and the handshake together
+	BackoffMin  time.Duration // the first delay between attempts to connect, which doubles up to BackoffMax
 	BackoffMax  time.Duration
-	Ping        time.Duration // between two pings of a stream
-	Silence     time.Duration // without a pong, until a stream is closed
-	Idle        time.Duration // without a message, until a stream that nobody keeps is closed
-	Orphan      time.Duration // without a frame, until the receiving side closes a stream
-	Call        time.Duration // for one call, until its reply has been read
-	Request     time.Duration // from the headers of a request to its end
-	Write       time.Duration // for one write to a connection, if the peer does not read
-	Certificate time.Duration // between two looks at the certificate of this process
-	Renewal     time.Duration // likewise, while it should be renewed
+	Ping        time.Duration // the interval between pings on a stream
+	Silence     time.Duration // the sender closes a stream after this long without a pong
+	Idle        time.Duration // a stream without messages is closed after this long, except for KeepConnected
+	Orphan      time.Duration // the receiver closes a stream after this long without a ping or bulk data
+	Call        time.Duration // limits one call, including the reading of its reply
+	Request     time.Duration // limits the time from the headers of a request to its end
+	Write       time.Duration // limits one write to an incoming connection
+	Certificate time.Duration // the interval between checks of this process's certificate
+	Renewal     time.Duration // replaces Certificate while the certificate is due for renewal
 }
 
 // Defaults returns the default options of the public package with that name.
@@ -95,17 +96,17 @@ func Defaults(name string) *Options {
 
 // Defaults and bounds.
 const (
-	// DefaultMaxMessageBytes has room for the largest command that a member accepts by default, 4 MiB.
+	// DefaultMaxMessageBytes is large enough for the largest command that a member accepts by default, 4 MiB.
 	DefaultMaxMessageBytes = 8 << 20
 	// DefaultQueueBytes is the default of [WithQueueBytes].
 	DefaultQueueBytes = 64 << 20
 
-	maxPings          = 4096     // unanswered, on one stream
-	controlQueueBytes = 16 << 20 // of waiting control messages: several rounds of 10,000 groups
-	frameBytes        = 1 << 20  // messages are sent together up to this size
-	maxPeers          = 1024     // addresses
+	maxPings          = 4096     // limits the unanswered pings on one stream
+	controlQueueBytes = 16 << 20 // limits queued control messages; enough for several heartbeats of 10,000 groups
+	frameBytes        = 1 << 20  // messages are batched into frames of up to this size
+	maxPeers          = 1024     // limits the number of peer addresses
 
-	// WindowBytes is how much a carrier may let be in flight on a stream.
+	// WindowBytes is a carrier's flow control window: the most bytes in flight on one stream.
 	WindowBytes = 8 << 20
 )
 
@@ -141,8 +142,8 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 	}
 }
 
-// WithIdentity sets the function that returns which members a certificate is for, in place of the
-// URI names of [WithTLS].
+// WithIdentity sets the function that maps a certificate to the members that it identifies, in place of the URI names
+// of [WithTLS].
 func WithIdentity(names func(tls.ConnectionState) ([]raft.PeerID, error)) Option {
 	return func(o *Options) {
 		o.Require(names != nil, "WithIdentity needs a function; leave the option out to use URI names")
@@ -177,7 +178,7 @@ func WithMaxMessageBytes(n int) Option {
 	return func(o *Options) { o.MaxMessageBytes = n }
 }
 
-// WithQueueBytes limits the entries and commands that wait for one peer.
+// WithQueueBytes limits the size of the entries and commands that are queued for one peer.
 func WithQueueBytes(n int) Option {
 	return func(o *Options) { o.queueBytes = n }
 }

@@ -13,16 +13,16 @@ type outbound struct {
 	l        *lane
 	stream   OutStream
 	peer     identity
-	expires  time.Time       // when the first of the two certificates does
-	ctx      context.Context // ends with the stream, with the cause
+	expires  time.Time       // when the first of the two ends' certificates expires
+	ctx      context.Context // canceled with the cause when the stream ends
 	cancel   context.CancelCauseFunc
-	revision envelope.Revision // the newest that both ends understand
+	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
-	wg       sync.WaitGroup // receive and watch
+	wg       sync.WaitGroup // counts the goroutines receive and watch
 
-	// Guarded by lane.writing.
-	used       bool // it has carried a message since the last ping
-	unfinished bool // TrySend has left a part of a frame
+	// lane.writing guards the following fields.
+	used       bool // the stream has carried a message since the last ping
+	unfinished bool // TrySend has written only part of a frame
 }
 
 // connect makes a connection and starts the stream.
@@ -59,8 +59,8 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	return s, nil
 }
 
-// prepare gives a frame a form that the peer understands. Its process may have been replaced by an
-// older release, which the members here learn only from its next message.
+// prepare adapts a frame to the protocol revision of this connection's peer. The peer may have been restarted with an
+// older release, which the local members learn only from its next message.
 func (s *outbound) prepare(f *Outgoing) {
 	for i := range f.Msgs {
 		e := &f.Msgs[i].Envelope
@@ -94,7 +94,7 @@ func (s *outbound) close() {
 	s.stream.Close()
 }
 
-// drain closes the connection once the peer has received everything, or has fallen silent.
+// drain closes the connection once the peer has received everything, or has stopped answering.
 func (s *outbound) drain() {
 	if s.stream.CloseSend() == nil {
 		<-s.ctx.Done()
@@ -128,12 +128,13 @@ func (s *outbound) open() error {
 	return err
 }
 
-// renewal makes a new connection while the lane still uses the old one.
+// renewal establishes a replacement connection before a certificate expires, while the lane still uses the old
+// connection.
 type renewal struct {
 	l       *lane
-	expires time.Time      // of the old connection
-	due     *time.Timer    // when to make the new one
-	made    chan *outbound // nil unless one is being made; receives it, or nil if that failed
+	expires time.Time      // when the old connection expires
+	due     *time.Timer    // fires when it is time to dial the replacement
+	made    chan *outbound // receives the new connection, or nil on failure; is nil unless dialing
 	cancel  context.CancelFunc
 }
 

@@ -20,9 +20,9 @@ type peer struct {
 	resolver resolver
 	source   source
 	suspects suspects
-	keepers  atomic.Int32 // see Transport.KeepConnected
+	keepers  atomic.Int32 // the number of groups that keep this peer connected; see Transport.KeepConnected
 	counters counters
-	warned   sync.Once // about a message that is too large
+	warned   sync.Once // logs only the first oversized message
 }
 
 func newPeer(t *Transport, addr string) *peer {
@@ -44,7 +44,7 @@ func (p *peer) dial(ctx context.Context) (net.Conn, error) {
 	}
 	conn, err := p.t.o.dialer(ctx, p.addr)
 	if err == nil {
-		_ = conn.SetDeadline(time.Time{}) // a connection that supports no deadlines has none
+		_ = conn.SetDeadline(time.Time{}) // this fails only if the connection does not support deadlines
 	}
 	return conn, err
 }
@@ -54,8 +54,8 @@ func (p *peer) send(msgs []raft.Message) {
 	p.bulk.send(msgs, true)
 }
 
-// onSilence ends a session that gets no answers. Silence of the control stream also ends the bulk
-// stream and the calls, which may be waiting for something large, and would notice much later.
+// onSilence ends the session of a lane whose peer has stopped answering. If it is the control lane, the bulk stream
+// and the calls are ended too, because they allow time for large transfers and would notice much later.
 func (p *peer) onSilence(l *lane) {
 	l.end(errSilent)
 	if l == p.control {
@@ -64,7 +64,7 @@ func (p *peer) onSilence(l *lane) {
 	}
 }
 
-// retryNow ends the pauses between attempts to connect, because the peer may have been restarted.
+// retryNow ends the backoff of all connections to the peer, which may have been restarted.
 func (p *peer) retryNow() {
 	p.control.retryNow()
 	p.bulk.retryNow()
@@ -81,13 +81,14 @@ func (p *peer) dropTooLarge(m *raft.Message, bytes int) {
 	})
 }
 
-// isIdle reports whether nothing but counters is lost when the peer is forgotten.
+// isIdle reports whether the peer has no running lane and no connection, so that forgetting it loses only its
+// counters.
 func (p *peer) isIdle() bool {
 	return !p.control.isRunning() && !p.bulk.isRunning() && !p.calls.isOpen()
 }
 
-// peer returns the peer for an address, and creates it if needed. It returns nil if there are too
-// many that are not idle.
+// peer returns the peer for an address, and creates it if needed. It returns nil if there are already maxPeers peers
+// and none of them is idle.
 func (t *Transport) peer(addr string) *peer {
 	if p, ok := t.peers.Load(addr); ok {
 		return p.(*peer)

@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// What the ends of a connection send first. Each transport knows all, to name a mismatch.
+// These constants describe the first bytes on a connection. Each transport recognizes all of them, so that it can
+// explain a mismatch of transports.
 const (
-	// HTTP2Preface is that of a gRPC client, RFC 9113 §3.4.
+	// HTTP2Preface is the first bytes from a gRPC client; see RFC 9113 §3.4.
 	HTTP2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-	// TCPPreface is that of both ends of tcptransport. Its version follows.
+	// TCPPreface is the first bytes from both ends of a tcptransport connection. A version byte follows.
 	TCPPreface = "JRAFTCP"
 
 	tlsHandshake  = 22 // the type of the first TLS record, RFC 8446 §5.1
@@ -53,8 +54,8 @@ func connectionEnded(err error) bool {
 		errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// CountBadConnection counts a connection that is closed because of what it sent, and logs the
-// first. It returns false for one that merely ended.
+// CountBadConnection counts a connection that is closed because it sent invalid data, and logs the first such
+// connection. If err only means that the connection ended, it counts nothing and returns false.
 func (t *Transport) CountBadConnection(c net.Conn, err error) bool {
 	if connectionEnded(err) {
 		return false

@@ -9,15 +9,15 @@ import (
 // queue has the messages that wait for one stream. It is bounded in bytes.
 type queue struct {
 	maxBytes int
-	wake     chan struct{} // capacity 1: there is something to take
+	wake     chan struct{} // signals that messages have been queued
 
 	mu    sync.Mutex
 	items []item
-	head  int // the first item that was not taken
+	head  int // the index of the first item that has not been taken
 	bytes int
 }
 
-// keptItems is the most room that an empty queue keeps.
+// keptItems is the largest capacity that an empty queue retains.
 const keptItems = 8192
 
 // item is a message and its size in a frame.
@@ -89,7 +89,7 @@ func (q *queue) drain() int {
 	return n
 }
 
-// size returns the bytes that wait.
+// size returns the total size of the queued messages.
 func (q *queue) size() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -16,8 +16,8 @@ var (
 	ErrNoPing    = errors.New("no ping arrived on this stream")
 )
 
-// reasons are the errors that keep their identity on the way to a peer, with their names on the
-// wire.
+// reasons lists the errors that a peer can still match with errors.Is after they have been sent to it, each with its
+// name on the wire.
 var reasons = []struct {
 	name string
 	err  error
@@ -32,8 +32,8 @@ var reasons = []struct {
 	{"failed", transport.ErrServe},
 }
 
-// EncodeRefusal returns what the peer gets instead of an error; the reason may be empty. The text
-// does not contain the cluster id, because the peer may be anybody.
+// EncodeRefusal encodes err for sending to the peer. The reason is empty unless err wraps one of reasons. The text
+// does not contain the cluster id, because the peer may be unauthenticated.
 func EncodeRefusal(err error) (reason, text string) {
 	text = err.Error()
 	if errors.Is(err, raft.ErrWrongCluster) {

@@ -12,28 +12,29 @@ import (
 )
 
 const (
-	// lookupTime is enough for resolv.conf's default of three servers, two attempts and five seconds.
+	// lookupTime limits one DNS lookup. It is enough for resolv.conf's default of three servers, two attempts and
+	// five seconds.
 	lookupTime = 35 * time.Second
-	// freshTime is how long a look-up is waited for when there are addresses from an earlier one. A
-	// healthy name server nearby is faster, so a peer that has moved is found at the first attempt.
+	// freshTime is how long to wait for a DNS lookup before using the addresses from an earlier lookup. A healthy
+	// name server nearby answers sooner, so a peer that has moved is found at the first attempt.
 	freshTime = 25 * time.Millisecond
-	// headStart is how long an address is tried before the next one is, too (RFC 8305, 5).
+	// headStart is how long one address is dialed before the next address is dialed in parallel (RFC 8305 §5).
 	headStart = 250 * time.Millisecond
 )
 
-// resolver has the addresses of one peer's host. A look-up outlives the attempt to connect that
-// began it: while one name server is down, each takes longer than an attempt may.
+// resolver caches the IP addresses of one peer's host. A lookup may outlive the connection attempt that started it,
+// because while one name server is down, every lookup takes longer than the connect timeout.
 type resolver struct {
 	mu    sync.Mutex
-	addrs []net.IPAddr  // of the last look-up that got an answer
-	err   error         // of the last look-up
-	began time.Time     // the look-up in progress
-	done  chan struct{} // closed when it ends; nil: there is none
+	addrs []net.IPAddr  // the result of the last lookup that got an answer
+	err   error         // the error of the last lookup
+	began time.Time     // when the lookup in progress began
+	done  chan struct{} // closed when the lookup in progress ends; nil if there is none
 }
 
 // dialTCP connects to the peer's address.
 func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(p.addr) // the dialer reports what is wrong with it
+	host, port, _ := net.SplitHostPort(p.addr) // the dialer below reports a malformed address
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
@@ -44,15 +45,15 @@ func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
 }
 
-// resolve begins a look-up unless one is in progress, and returns the best addresses that it has in
-// time.
+// resolve starts a lookup unless one is in progress, and waits for it for a limited time. It returns the newest
+// addresses known by then.
 func (r *resolver) resolve(ctx context.Context, t *Transport, host string) ([]net.IPAddr, error) {
 	r.mu.Lock()
 	if r.done == nil {
 		r.began, r.done = time.Now(), make(chan struct{})
 		t.Spawn(func() { r.lookup(t, host) })
 	}
-	done, wait := r.done, t.o.Times.Connect*3/4 // fail before the attempt does, to give the reason
+	done, wait := r.done, t.o.Times.Connect*3/4 // time out before the dial does, to report DNS as the cause
 	if len(r.addrs) > 0 {
 		wait = freshTime - time.Since(r.began)
 	}
@@ -76,7 +77,7 @@ func (r *resolver) lookup(t *Transport, host string) {
 	addrs, err := t.o.lookup(ctx, host)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// That the name is gone is an answer, too: its old address may be somebody else's by now.
+	// "Not found" also replaces the cached addresses, which may belong to another host by now.
 	if err == nil || isGone(err) {
 		r.addrs = addrs
 	}
@@ -90,8 +91,8 @@ func isGone(err error) bool {
 	return ok && dns.IsNotFound
 }
 
-// dialFirst returns a connection to the address that accepts first. Each is tried when the one
-// before it has failed, or has had its head start.
+// dialFirst returns a connection to the address that accepts first. It dials each address as soon as the previous one
+// has failed, or has been pending for headStart.
 func dialFirst(ctx context.Context, addrs []net.IPAddr, port string, headStart time.Duration) (
 	net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)

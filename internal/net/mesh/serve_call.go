@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// ServeCall has a member answer an encoded request, and passes the reply to send, as
-// [transport.Registry.Serve] does. The carrier must tell the peer an error.
+// ServeCall passes an encoded request to the receiving member, and the reply to send, as [transport.Registry.Serve]
+// does. The carrier must send any error to the peer.
 func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 	send func(ctx context.Context, reply []byte, release func()) error) error {
 	req, err := transport.DecodeRequest(wire)
@@ -23,7 +23,7 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 		return fmt.Errorf("%w: the peer is shutting down", transport.ErrNoMember)
 	}
 	defer t.wg.Done()
-	// A peer that died without closing its connection does not cancel the call.
+	// Set a timeout, because a peer that died without closing its connection never cancels the call.
 	ctx, cancel := context.WithTimeout(ctx, t.o.Times.Call)
 	defer cancel()
 	defer context.AfterFunc(t.serving, cancel)()

@@ -7,20 +7,21 @@ import (
 	"sync"
 )
 
-// source is where a peer connects from. A DNS cache keeps the old address of a peer that has
-// restarted elsewhere, so that one is tried, too: after those of its name, and only while its
-// connection is open.
+// source tracks the IP address from which a peer connects. A DNS cache may still return the old address of a peer
+// that has restarted elsewhere, so the source address is dialed too. It is tried after the addresses from DNS, and
+// only while the peer's incoming connection is open.
 //
-// Behind NAT, that address may lead to another member, even to this one. So whoever answers must
-// give the peer's address as its own.
+// Behind NAT, the source address may lead to another member, or even to this one. So the process that answers must
+// advertise the peer's address in its handshake.
 type source struct {
 	mu      sync.Mutex
-	conn    *Conn  // from the peer; nil: there was none
-	offered net.IP // to the last attempt to connect; nil: none was
-	wrong   net.IP // has led to another process
+	conn    *Conn  // an incoming connection from the peer, or nil
+	offered net.IP // the source address that the last connection attempt was given, or nil
+	wrong   net.IP // a source address that has led to another process
 }
 
-// note takes an authenticated connection, or nil. It prefers the control stream's, which lasts.
+// note records an authenticated connection from the peer, and ignores nil. It prefers the connection of the control
+// stream, which is long-lived.
 func (s *source) note(c *Conn, lane string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,7 +30,7 @@ func (s *source) note(c *Conn, lane string) {
 	}
 }
 
-// after returns the addresses to try, given those of the peer's name.
+// after returns addrs, the peer's addresses from DNS, followed by its source address if that is worth trying.
 func (s *source) after(addrs []net.IPAddr) []net.IPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,8 +43,8 @@ func (s *source) after(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
-// check returns an error if a connection to addr may have reached another process through the
-// source. Earlier releases don't give their address.
+// check returns an error if a connection for addr may have reached another process through the source address. It
+// accepts a peer of an earlier release, which does not advertise its address.
 func (s *source) check(welcome Header, addr string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,11 +27,12 @@ type PeerStats struct {
 type counters struct {
 	sent, sentBytes, received, receivedBytes, dropped, tooLarge, refused, failures atomic.Uint64
 
-	open      atomic.Int32 // streams to the peer
+	open      atomic.Int32 // the number of open streams to the peer
 	lastError atomic.Pointer[error]
 }
 
-// fail stores the reason first, and copy loads it last: whoever sees a failure also sees why.
+// fail records a failure. It stores the error before the count, and copy loads them in the opposite order, so a
+// reader that sees the failure also sees its error.
 func (c *counters) fail(err error) {
 	c.lastError.Store(&err)
 	c.failures.Add(1)
@@ -50,8 +51,8 @@ func (c *counters) copy() PeerStats {
 	return s
 }
 
-// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
-// other one works.
+// PeerError implements [transport.Diagnoser]. It also returns an error if only one of the two streams to the peer is
+// down.
 func (t *Transport) PeerError(addr string) error {
 	p, ok := t.peers.Load(addr)
 	if !ok {

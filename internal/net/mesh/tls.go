@@ -53,9 +53,8 @@ func (f TLSSource) Server(protocols ...string) *tls.Config {
 	}
 }
 
-// requireCertificate returns a copy of a configuration that requires a verified certificate of each
-// client. Only an application that verifies certificates itself, as for SPIFFE, does without
-// crypto/tls.
+// requireCertificate returns a copy of c that requires a verified certificate from each client. It skips the
+// verification by crypto/tls only if the application verifies certificates itself, as with SPIFFE.
 func requireCertificate(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	verifies := c.VerifyPeerCertificate != nil || c.VerifyConnection != nil

@@ -15,16 +15,16 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Transport is all of a [transport.Transport] but the [Carrier]. All methods may be called
-// concurrently.
+// Transport implements [transport.Transport], except for the I/O, which it leaves to a [Carrier]. All methods may be
+// called concurrently.
 type Transport struct {
 	o                 *Options
 	carrier           Carrier
 	addr              string
 	connections       *connTable
 	registry          transport.Registry
-	firstGroup        atomic.Pointer[raft.GroupID] // that was registered
-	severalGroups     atomic.Bool                  // have been
+	firstGroup        atomic.Pointer[raft.GroupID] // the first group that was registered
+	severalGroups     atomic.Bool                  // more than one group has been registered at some time
 	peers             sync.Map                     // address to *peer
 	controlStreams    controlStreams
 	kept              keptPeers
@@ -35,11 +35,11 @@ type Transport struct {
 	retries           atomic.Int64 // see retrySoon
 	listenerErr       atomic.Pointer[error]
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // every goroutine of the transport
+	wg     sync.WaitGroup // counts every goroutine of the transport
 
-	serving     context.Context // of incoming streams; ends with ctx, or with StopServing
+	serving     context.Context // the context of incoming streams; canceled by Close or StopServing
 	stopServing context.CancelFunc
 
 	mu             sync.Mutex
@@ -47,10 +47,10 @@ type Transport struct {
 	peerCount      int
 	loggedRefusals map[string]bool
 
-	expires atomic.Int64 // see CertificateExpires, in seconds of Unix time; 0: not soon
+	expires atomic.Int64 // the result of CertificateExpires in Unix seconds, or 0 for the zero time
 }
 
-// New checks the options and returns a transport. It holds nothing until Listen has succeeded.
+// New checks the options and returns a transport. The transport needs no Close until Listen has succeeded.
 func New(o *Options, c Carrier) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -95,10 +95,10 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	return &patientListener{Listener: listener, t: t}, nil
 }
 
-// Context ends with Close.
+// Context returns a context that Close cancels.
 func (t *Transport) Context() context.Context { return t.ctx }
 
-// Serving ends with Close or StopServing.
+// Serving returns a context that Close or StopServing cancels.
 func (t *Transport) Serving() context.Context { return t.serving }
 
 // StopServing ends all incoming streams and calls, because the application has stopped its server.
@@ -107,7 +107,7 @@ func (t *Transport) StopServing() {
 	t.stopServing()
 }
 
-// CheckAddr returns why the transport could never dial an address.
+// CheckAddr returns an error if the transport could never dial addr.
 func (t *Transport) CheckAddr(addr string) error {
 	if t.o.dialer != nil {
 		return address.CheckText(addr)
@@ -132,7 +132,7 @@ func isUnspecified(addr string) bool {
 	return host == "" || ip.IsValid() && ip.IsUnspecified()
 }
 
-// warnClosed logs the first incoming connection that was closed to make room.
+// warnClosed logs the first incoming connection that is closed to stay within the limits.
 func (t *Transport) warnClosed(c net.Conn, reason string) {
 	t.warnedConnections.Do(func() {
 		t.o.Logger.Warn(t.o.name+": closed an incoming connection to make room; further ones are "+
@@ -152,8 +152,8 @@ func (t *Transport) Spawn(f func()) bool {
 	return true
 }
 
-// enter begins a call that Close waits for; wg.Done ends it. It returns false once the transport is
-// closed.
+// enter registers a call that Close must wait for. The caller ends it with t.wg.Done. enter returns false once the
+// transport is closed.
 func (t *Transport) enter() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,8 +163,8 @@ func (t *Transport) enter() bool {
 	return !t.closed
 }
 
-// Addr returns the address under which peers reach this process: that of [WithAdvertise], or else
-// the one that it listens on.
+// Addr returns the address under which peers reach this process: the address set by [WithAdvertise], or else the
+// listening address.
 func (t *Transport) Addr() string { return t.addr }
 
 // Register implements [transport.Transport].
@@ -185,7 +185,7 @@ func (t *Transport) Unregister(group raft.GroupID) {
 	t.retrySoon()
 }
 
-// retryPause is the shortest time between two calls of retryNow.
+// retryPause is the minimum time between two calls of retryNow by retrySoon.
 const retryPause = 250 * time.Millisecond
 
 // retrySoon ends the back-off to all peers, so that a new member need not wait for it. When many
@@ -234,8 +234,8 @@ func (t *Transport) Send(addr string, msgs []raft.Message) {
 	p.send(msgs)
 }
 
-// Close ends the transport and waits for its goroutines. The first call has stop close the listener
-// and the incoming connections.
+// Close shuts the transport down, and waits for its goroutines. The first Close calls stop, which must close the
+// listener and the incoming connections.
 func (t *Transport) Close(stop func() error) {
 	t.mu.Lock()
 	first := !t.closed

@@ -8,20 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// watchdog knows whether a stream moves. Each pong says that something has arrived since the last
-// one, so a stream without pongs is lost, in one direction or the other.
+// watchdog detects an outgoing stream that makes no progress. Each pong proves that data has arrived since the
+// previous pong, so a stream without pongs is broken in one direction or the other.
 //
-// A peer of revision 0 takes no pieces, and answers only pings. It gets a ping for each LargeBytes
-// of data. A large frame is given time by its size, and is presumed to move meanwhile, unless the
-// last one did not arrive.
+// A peer of protocol revision 0 does not accept frames in pieces, and answers only explicit pings. It is sent a ping
+// for each LargeBytes of data. A large frame gets extra time in proportion to its size, and is assumed to make
+// progress meanwhile, unless the previous large frame did not arrive.
 type watchdog struct {
 	mu        sync.Mutex
-	heard     time.Time     // the last pong
-	partial   bool          // it was for a part of a frame
-	receivers []raft.PeerID // of large frames; only appended to
-	largeAt   time.Time     // when the first of those was sent
+	heard     time.Time     // when the last pong arrived
+	partial   bool          // the last pong acknowledged only part of a frame
+	receivers []raft.PeerID // the members to which large frames were sent; append-only
+	largeAt   time.Time     // when the first large frame was sent
 
-	// For a peer of revision 0.
+	// The following fields are used only for a peer of protocol revision 0.
 	unpinged int   // bytes sent since the last ping
 	pings    []int // sizes of the frames with an unanswered ping
 }
@@ -49,7 +49,7 @@ func (w *watchdog) largeReceivers() []raft.PeerID {
 func (w *watchdog) sendWhole(f *Outgoing) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.pings) >= maxPings { // far more than flow control lets an honest peer owe
+	if len(w.pings) >= maxPings { // flow control keeps a well-behaved peer far below this limit
 		f.Flags &^= flagPing
 		return
 	}
@@ -59,15 +59,15 @@ func (w *watchdog) sendWhole(f *Outgoing) {
 	}
 }
 
-// isBusy reports whether the peer is in the middle of a large frame.
+// isBusy reports whether the peer is in the middle of receiving a large frame.
 func (w *watchdog) isBusy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.partial
 }
 
-// state returns the time since the last pong, and how many pieces the frame would have that a peer
-// of revision 0 is to confirm next.
+// state returns the time since the last pong. For a peer of revision 0, it also returns the size of the oldest
+// unacknowledged frame, in units of LargeBytes.
 func (w *watchdog) state() (silence time.Duration, pieces int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -102,12 +102,12 @@ func (s *outbound) reportProgress() {
 	}
 }
 
-// slowLinkFactor lengthens the limit on silence for a minute after a stream with large frames has
-// exceeded it. The link may be too slow for one piece in that time, and no attempt would succeed.
+// slowLinkFactor multiplies Times.Silence for a minute after a stream with large frames has exceeded that timeout.
+// The link may be too slow to carry one piece within the timeout, in which case no attempt would ever succeed.
 const slowLinkFactor = 4
 
-// judgeSpeed learns from a pong on a stream that has carried large frames since largeAt. If these
-// arrive and no pong has been late, the stream before this one was lost, and not slow.
+// judgeSpeed updates l.lateAt after a pong on a stream that has carried large frames since largeAt. If those frames
+// arrive without a late pong, the previous stream was broken rather than slow, and the normal timeout is restored.
 func (l *lane) judgeSpeed(largeAt time.Time, silence time.Duration, partial bool) {
 	switch limit, lateAt := l.t.o.Times.Silence, l.lateAt.Load(); {
 	case silence >= limit:
@@ -129,7 +129,7 @@ func (s *outbound) watch() {
 		if silence >= times.Silence && len(s.watchdog.largeReceivers()) > 0 {
 			l.lateAt.Store(new(time.Now()))
 		}
-		// After times.Orphan a peer of revision 0 ends the stream itself.
+		// Wait no longer than times.Orphan, after which a peer of revision 0 ends the stream itself.
 		left := min(limit+time.Duration(pieces)*times.Ping, times.Orphan) - silence
 		switch {
 		case left <= 0:

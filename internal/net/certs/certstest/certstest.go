@@ -1,4 +1,4 @@
-// Package certstest makes certificates for tests, good ones and bad ones.
+// Package certstest makes valid and invalid certificates for tests.
 package certstest
 
 import (
@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Day is the unit of lifetimes.
+// Day is a convenient unit for the lifetimes of certificates.
 const Day = 24 * time.Hour
 
 // Cert is a certificate with its key.
@@ -24,8 +24,8 @@ type Cert struct {
 	key         ed25519.PrivateKey
 }
 
-// Authority returns an authority that is a year old, and has that much time left. Without a signer
-// it is a root.
+// Authority returns a CA certificate that was issued a year ago and expires after the duration left. If signer is
+// nil, it is a self-signed root.
 func Authority(t testing.TB, signer *Cert, left time.Duration) *Cert {
 	return sign(t, signer, &x509.Certificate{Subject: pkix.Name{CommonName: rand.Text()},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,

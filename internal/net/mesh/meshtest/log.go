@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Log is a logger for tests, and what was logged.
+// Log records log output, so that tests can inspect it.
 type Log struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

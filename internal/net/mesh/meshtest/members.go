@@ -1,4 +1,4 @@
-// Package meshtest has the members, messages and certificates for the tests of the transports.
+// Package meshtest provides handlers, messages and certificates for the tests of the transports.
 package meshtest
 
 import (
@@ -74,7 +74,7 @@ func Heartbeat(round uint64) []raft.Message {
 	return []raft.Message{MessageTo("g", &message.Heartbeat{Round: round})}
 }
 
-// Bulk is an append of one entry of that many bytes.
+// Bulk returns an AppendEntries message with one entry of the given size.
 func Bulk(bytes int) []raft.Message {
 	e, _ := raft.MakeEntry(nil, 7, 1, raft.EntryCommand, make([]byte, bytes))
 	return []raft.Message{MessageTo("g", &message.AppendEntries{Entries: []raft.Entry{e}})}
@@ -88,11 +88,11 @@ func Until(t testing.TB, f func() bool, what string) {
 
 var arrivals atomic.Uint64
 
-// Arrives sends heartbeats until one of them arrives. Those of an earlier call, which may still be
-// on their way, don't count.
+// Arrives sends heartbeats until one of them arrives. It ignores heartbeats from earlier calls, which may still be in
+// flight.
 func Arrives(t testing.TB, from transport.Transport, to string, in *Inbox) {
 	t.Helper()
-	round := 1<<32 + arrivals.Add(1) // above the rounds that tests choose
+	round := 1<<32 + arrivals.Add(1) // higher than any round that a test uses itself
 	Until(t, func() bool {
 		from.Send(to, Heartbeat(round))
 		return slices.ContainsFunc(in.Messages(), func(m raft.Message) bool {
@@ -119,18 +119,18 @@ func Fetch(tr transport.Transport, addr string) ([]byte, error) {
 	return tr.Call(context.Background(), addr, RequestTo("s"))
 }
 
-// Says connects, writes, and reads until the other side closes the connection.
+// Says connects to addr, writes b, and reads until the other side closes the connection.
 func Says(t *testing.T, addr string, b []byte) {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	require.NoError(t, err)
 	defer conn.Close()
-	// It may fail already, when the other side is quick to close the connection.
+	// The write may fail if the other side has already closed the connection.
 	_, _ = conn.Write(b)
 	_, _ = io.Copy(io.Discard, conn)
 }
 
-// Prefixed returns a message as it stands in a frame.
+// Prefixed returns the encoded message b with the length prefix that it has in a frame.
 func Prefixed(b []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(nil, uint32(len(b))), b...)
 }

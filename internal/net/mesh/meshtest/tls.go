@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Authority signs the certificates of all tests of one run.
+// Authority returns the CA that all tests in this process share.
 var Authority = sync.OnceValues(func() (tls.Certificate, error) {
 	return certificate(nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign})
@@ -53,7 +53,7 @@ type Configs struct{ Server, Client *tls.Config }
 // Both returns the arguments of WithTLS.
 func (c Configs) Both() (server, client *tls.Config) { return c.Server, c.Client }
 
-// NewAuthority returns another one.
+// NewAuthority returns a new CA, unrelated to that of [Authority].
 func NewAuthority(t testing.TB) tls.Certificate {
 	ca, err := certificate(nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign})
@@ -72,7 +72,7 @@ func TLS(t testing.TB, cluster string, ids ...raft.PeerID) Configs {
 	return ConfigsOf(Issue(t, &ca, time.Time{}, names...), &ca)
 }
 
-// Issue returns a certificate with those URI names; a zero end is in an hour.
+// Issue returns a certificate with the given URI names. It expires at ends or, if ends is zero, in an hour.
 func Issue(t testing.TB, ca *tls.Certificate, ends time.Time, names ...string) tls.Certificate {
 	c := &x509.Certificate{
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -89,7 +89,7 @@ func Issue(t testing.TB, ca *tls.Certificate, ends time.Time, names ...string) t
 	return own
 }
 
-// ConfigsOf returns configurations with a certificate that trust the roots.
+// ConfigsOf returns TLS configurations that present own and trust roots.
 func ConfigsOf(own tls.Certificate, roots ...*tls.Certificate) Configs {
 	pool := x509.NewCertPool()
 	for _, root := range roots {
