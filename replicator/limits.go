@@ -2,8 +2,8 @@ package replicator
 
 // Limits bound what is in flight to one follower.
 type Limits struct {
-	WindowMessages int // append messages sent and not answered; default 64
-	WindowBytes    int // bytes of entries in them; default 4 MiB
+	WindowMessages int // limits the unacknowledged AppendEntries messages; default 64
+	WindowBytes    int // limits the size of the entries in those messages; default 4 MiB
 	// BatchBytes bounds the bytes of entries in one message; default 512 KiB. A larger entry is sent
 	// alone.
 	BatchBytes int

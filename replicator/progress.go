@@ -1,9 +1,9 @@
 // Package replicator does the flow control between a leader and its followers. A program needs only
 // [Limits], to raise node.Options.Replication on links with long round trips.
 //
-// The rest knows what one follower needs next: where its log agrees with the leader's, what is in
-// flight to it, and when to wait. It does no I/O: the core asks it what may be sent, and reports
-// what was sent and what came back.
+// The rest of the package tracks one follower's progress: up to where its log matches the leader's, what is in flight
+// to it, and when to wait. It does no I/O. The Raft core asks it what may be sent, and reports the messages sent and
+// the replies received.
 //
 // The types have no locks: each is owned by one goroutine.
 package replicator
@@ -18,20 +18,21 @@ import (
 // State is how entries are sent to a follower.
 type State uint8
 
-// The states.
+// These are the values of State.
 const (
-	// Probe: it is not known where the logs agree. One message at a time finds out.
+	// Probe means that the leader does not know where the logs match. It sends one message at a time to find out.
 	Probe State = iota
-	// Replicate: messages are pipelined, each on the assumption that those before it arrive.
+	// Replicate means that messages are pipelined, each on the assumption that the earlier messages arrive.
 	Replicate
-	// Snapshot: the leader no longer has the entries that the follower needs. It installs a snapshot.
+	// Snapshot means that the leader has compacted entries that the follower needs, so the follower installs a
+	// snapshot.
 	Snapshot
 )
 
 // String returns the state in lower case.
 func (s State) String() string { return [...]string{"probe", "replicate", "snapshot"}[s] }
 
-// Progress is what a leader knows of one follower in its term.
+// Progress is a leader's view of one follower during one term.
 //
 // Invariant: Match < Next. Entries up to Match are durable on the follower. Entries from Next on
 // were not sent yet, or must be sent again. Those in between are in flight.
@@ -40,60 +41,69 @@ type Progress struct {
 	State State
 	Match raft.Index
 	Next  raft.Index
-	// Applied is how far the follower's state machine is, by its last reply to a heartbeat. It falls
-	// when the follower restarts. It is at least 1 if the follower reports it, and 0 if not: earlier
-	// releases and other libraries don't. The core keeps it.
+	// Applied is the follower's applied index, as of its last heartbeat reply. It decreases when the follower
+	// restarts. It is at least 1 if the follower reports it, and 0 for earlier releases and other libraries, which
+	// don't. The Raft core maintains it.
 	Applied raft.Index
 
-	LastReply  time.Duration // when the follower last answered; before that, when this was made
+	// LastReply is when the follower last replied. Until HasReplied is true, it is when the Progress was created.
+	LastReply  time.Duration
 	HasReplied bool
-	// Incarnation is the number of the data directory from which the follower answers, see
-	// raft.Incarnation. Everything else here is about that directory.
+	// Incarnation identifies the data directory that the follower is running on; see raft.Incarnation. All other
+	// fields describe that incarnation.
 	Incarnation      uint64
-	IncarnationSince time.Duration // when it was first heard
+	IncarnationSince time.Duration // when the leader first heard from this incarnation
 
-	// Clock is what the follower's own clock showed when it last replied, and Inquiry what it showed
-	// before the round of heartbeats that is to tell how fresh its state is. Everything acknowledged
-	// before its clock showed FreshClock is in the log up to FreshIndex. The core keeps these.
+	// These fields let the leader tell the follower how fresh its state is. Clock is the reading of the follower's
+	// clock in its last reply. Inquiry is the value that Clock had when the latest heartbeat round to confirm
+	// freshness began. Every write that was acknowledged before the follower's clock showed FreshClock is in the log
+	// up to FreshIndex. The Raft core maintains these fields.
 	Clock, Inquiry, FreshClock uint64
 	FreshIndex                 raft.Index
 
-	// AnsweredRound is the latest round of heartbeats that the follower has answered, and LeasedRound
-	// the latest that it has answered with a promise. The core keeps these, too.
+	// AnsweredRound is the latest heartbeat round that the follower has answered. LeasedRound is the latest round
+	// that it has answered with a lease promise. The Raft core maintains both.
 	AnsweredRound, LeasedRound uint64
 
-	// Forgetful is the last incarnation that lacked what it had acknowledged; 0: none. See LostLog.
+	// Forgetful is the last incarnation of the follower that turned out to lack entries that it had acknowledged, or
+	// 0. See LostLog.
 	Forgetful uint64
 
-	DiskFull bool // it is about to refuse commands
-	NoRoom   bool // it has refused commands
-	Fetching bool // entries are being read from disk for it, so nothing is sent
-	Declined int  // how often it did not take over from this leader, which could not serve
+	DiskFull bool // the follower's disk is so full that it is about to reject commands
+	NoRoom   bool // the follower has rejected commands for lack of space
+	Fetching bool // entries for the follower are being read from disk, so nothing is sent
+	Declined int  // how often the follower did not take over from this leader while the leader could not serve
 
 	limits   Limits
-	window   []sent // unanswered messages with entries, oldest first; empty unless in Replicate
-	bytes    int    // of entries in them
+	window   []sent // the unacknowledged messages with entries, oldest first; used only in Replicate
+	bytes    int    // the size of the entries in window
 	patience time.Duration
-	// congestionWindow is how many bytes may be in flight now: WindowBytes, or less after a loss.
-	// Below slowStartThreshold, which is half of what was in flight at that loss, it grows fast.
+	// congestionWindow is how many bytes may be in flight now: WindowBytes, or less after a loss. It grows quickly up
+	// to slowStartThreshold, which is half of the bytes that were in flight at that loss.
 	congestionWindow   int
 	slowStartThreshold int
 
-	probeInFlight bool   // in Probe: wait for the answer
-	firstProbe    uint32 // the number of the first probe of the log before Next
+	probeInFlight bool   // a probe has been sent and not answered
+	firstProbe    uint32 // the number of the first probe sent for the current Next
 	lastProbe     uint32 // the number of the last probe sent
-	probeEmpty    bool   // the next message must not have entries, see OnHeartbeatReply
+	probeEmpty    bool   // the next message must not have entries; see OnHeartbeatReply
 
-	Installing     raft.SnapshotMeta // in Snapshot: what it installs
-	InstalledBytes int64             // of it, received so far
-	CatchingUp     bool              // it installs a snapshot, or needs the log after one
-	installSentAt  time.Duration     // when it was last told to install one
-	gainedAt       time.Duration     // when it last had more of the log, or of a snapshot
+	Installing     raft.SnapshotMeta // the snapshot that the follower is installing, in state Snapshot
+	InstalledBytes int64             // how much of Installing the follower has received
+	CatchingUp     bool              // the follower is installing a snapshot, or still needs the entries after it
+	installSentAt  time.Duration     // when InstallSnapshot was last sent
+	gainedAt       time.Duration     // when the follower last made progress on the log or on a snapshot
 
-	received        raft.Index    // the last index that the follower has received, durable or not
-	movedAt         time.Duration // when received last rose, was asked for, or began to be awaited
-	announcedCommit raft.Index    // the highest commit index that it was sent
-	announcedEarly  raft.Index    // the same, but maybe ahead of the entries
+	// received is the last index that the follower has received, whether or not it is durable.
+	received raft.Index
+	// movedAt is when received last increased, or when the leader began to wait for a reply. The timeout patience
+	// runs from this time.
+	movedAt time.Duration
+	// announcedCommit is the highest commit index sent to the follower together with, or after, the entries that it
+	// covers.
+	announcedCommit raft.Index
+	// announcedEarly is the highest commit index sent by AnnounceOverdue, whose message may overtake the entries.
+	announcedEarly raft.Index
 }
 
 // sent is a message in flight.
@@ -102,9 +112,9 @@ type sent struct {
 	bytes int
 }
 
-// New returns the progress of a follower of which nothing is known yet. The first guess is that it
-// has the leader's whole log, up to last. If the follower does not confirm within patience that it
-// has received a message, it is asked.
+// New returns the progress of a follower about which nothing is known yet. The first guess is that the follower has
+// the leader's whole log, up to last. If the follower does not confirm the receipt of a message within patience, the
+// leader probes it.
 func New(
 	id raft.PeerID, last raft.Index, limits Limits, patience, now time.Duration,
 ) *Progress {
@@ -150,7 +160,7 @@ func (p *Progress) String() string {
 	return s
 }
 
-// MarkActive notes that the follower has answered.
+// MarkActive records that the follower has replied.
 func (p *Progress) MarkActive(now time.Duration) { p.LastReply, p.HasReplied = now, true }
 
 // MaySend reports whether one more message may be sent now.
@@ -171,7 +181,7 @@ func (p *Progress) ProbeEmpty() bool { return p.probeEmpty }
 // it.
 func (p *Progress) BatchBytes() int { return min(p.limits.BatchBytes, p.congestionWindow-p.bytes) }
 
-// ProbeNumber returns the number of the next message, by which its answer is recognized; 0: it is
+// ProbeNumber returns the number that identifies the next probe and its reply. It returns 0 if the next message is
 // not a probe.
 func (p *Progress) ProbeNumber() uint32 {
 	if p.State != Probe {
@@ -180,8 +190,8 @@ func (p *Progress) ProbeNumber() uint32 {
 	return max(p.lastProbe+1, 1)
 }
 
-// Sent notes that a message was sent with n entries from Next on, of that many bytes, and with this
-// commit index.
+// Sent records that a message was sent with n entries starting at Next. The entries have a total size of bytes, and
+// the message carries the commit index commit.
 func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {
 	p.announcedCommit = max(p.announcedCommit, min(commit, p.Next+raft.Index(n)-1))
 	p.probeEmpty = false
@@ -200,8 +210,8 @@ func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {
 	p.bytes += bytes
 }
 
-// Accepted notes that the follower's durable log agrees up to match, and reports whether that is
-// news.
+// Accepted records that the follower's durable log matches the leader's up to match. It reports whether Match
+// increased.
 func (p *Progress) Accepted(now time.Duration, match raft.Index) bool {
 	news := match > p.Match
 	if news {
@@ -227,9 +237,9 @@ func (p *Progress) Accepted(now time.Duration, match raft.Index) bool {
 	return news
 }
 
-// growWindow is called for each answered message: the congestion window is doubled up to the slow
-// start threshold. Above that it grows by one batch each time that all of it has been answered, as
-// in TCP (RFC 5681, 3.1).
+// growWindow is called for each acknowledged message. It doubles the congestion window up to the slow start
+// threshold. Above the threshold, the window grows by one batch for each full window that is acknowledged, as in TCP
+// (RFC 5681 §3.1).
 func (p *Progress) growWindow(bytes int) {
 	if p.congestionWindow < p.slowStartThreshold {
 		p.congestionWindow = min(2*p.congestionWindow, p.slowStartThreshold)
@@ -239,30 +249,30 @@ func (p *Progress) growWindow(bytes int) {
 	p.congestionWindow = min(p.congestionWindow, p.limits.WindowBytes)
 }
 
-// shrinkWindow is called after a loss: the link was given more than it carries.
+// shrinkWindow reduces the congestion window after a loss, which suggests that the link is overloaded.
 func (p *Progress) shrinkWindow() {
 	p.slowStartThreshold = max(p.bytes/2, p.limits.BatchBytes)
 	p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes)
 }
 
-// Install notes that the follower is told to install a snapshot.
+// Install records that the follower is being told to install snapshot s.
 func (p *Progress) Install(now time.Duration, s raft.SnapshotMeta) {
 	p.begin(Snapshot, max(p.Match+1, p.Next))
 	p.gainedAt, p.installSentAt = now, now
 	p.Installing, p.CatchingUp = s, true
 }
 
-// InstallDue reports whether it is time to tell the follower again.
+// InstallDue reports whether it is time to resend InstallSnapshot to the follower.
 func (p *Progress) InstallDue(now, every time.Duration) bool {
 	return p.State == Snapshot && now-p.installSentAt >= every
 }
 
-// InstallSent notes that the follower was told again.
+// InstallSent records that InstallSnapshot was resent.
 func (p *Progress) InstallSent(now time.Duration) { p.installSentAt = now }
 
-// InstallProgress notes how much of the snapshot the follower has received. What it says of another
-// snapshot is old. A follower that was restarted has less than before at first, because it verifies
-// what it has: that is progress, too.
+// InstallProgress records how much of the snapshot the follower has received. It ignores stale reports about other
+// snapshots. A decrease also counts as progress: a restarted follower reports less at first, while it verifies the
+// chunks that it has.
 func (p *Progress) InstallProgress(now time.Duration, last raft.LogID, bytes int64) {
 	if p.State == Snapshot && last == p.Installing.Last {
 		if bytes != p.InstalledBytes {
@@ -272,21 +282,19 @@ func (p *Progress) InstallProgress(now time.Duration, last raft.LogID, bytes int
 	}
 }
 
-// CompactableTo returns up to where the log may be compacted without the follower needing another
-// snapshot.
+// CompactableTo returns the index up to which the log can be compacted without the follower needing another snapshot.
 func (p *Progress) CompactableTo() raft.Index { return max(p.Match, p.Installing.Last.Index) }
 
-// Stuck reports whether the follower has gained nothing for d. It may well answer: its disk may be
-// full, or the connection over which it fetches the snapshot broken.
+// Stuck reports whether the follower has made no progress for d. A stuck follower may still reply: its disk may be
+// full, or the connection over which it fetches the snapshot may be broken.
 func (p *Progress) Stuck(now, d time.Duration) bool { return now-p.gainedAt >= d }
 
-// Rejected notes that the follower has rejected a message that came after entry prev, and reports
-// whether that is news. The answer to an older message is not. The message was the probe with that
-// number; 0: it was not a probe.
+// Rejected records that the follower has rejected a message whose previous index was prev. probe is that message's
+// probe number, or 0 if it was not a probe. Rejected returns false if the rejection is stale.
 //
-// A follower that rejects even Match, which it had acknowledged, has lost its log, or a part of it.
-// It would be bad to conclude that by mistake. So only the answer to a probe counts that was sent
-// after it had acknowledged Match.
+// A follower that rejects even Match, which it had acknowledged, has lost some or all of its log. To avoid concluding
+// that by mistake, such a rejection counts only if it answers a probe that was sent after the follower had
+// acknowledged Match.
 func (p *Progress) Rejected(prev raft.Index, probe uint32) bool {
 	if prev == p.Match && prev > 0 && p.State == Probe && prev == p.Next-1 {
 		if probe == 0 || probe < p.firstProbe || probe > p.lastProbe {
@@ -301,14 +309,16 @@ func (p *Progress) Rejected(prev raft.Index, probe uint32) bool {
 	return p.State == Replicate || (p.State == Probe && prev == p.Next-1)
 }
 
-// LostLog reports whether the follower answers from a directory that was rolled back.
+// LostLog reports whether the follower is running on a data directory that was rolled back, and so lacks entries that
+// it had acknowledged.
 func (p *Progress) LostLog() bool { return p.Forgetful != 0 && p.Forgetful == p.Incarnation }
 
-// StartOver lets a follower with a lost log begin anew with that directory.
+// StartOver forgets what a follower that lost its log had acknowledged, so that replication to the same incarnation
+// can start again.
 func (p *Progress) StartOver() { p.Match, p.received, p.Forgetful = 0, 0, 0 }
 
-// Retreat goes back to probing, from next on or from above Match, whichever is higher. If messages
-// were pipelined, one of them was lost.
+// Retreat returns to the state Probe, starting at next or at Match+1, whichever is higher. If messages were being
+// pipelined, one of them was lost, so it also shrinks the congestion window.
 func (p *Progress) Retreat(next raft.Index) {
 	if p.State == Replicate {
 		p.shrinkWindow()
@@ -316,16 +326,15 @@ func (p *Progress) Retreat(next raft.Index) {
 	p.begin(Probe, max(next, p.Match+1))
 }
 
-// OnHeartbeatReply notes what the follower has received, as it says in its answer to a heartbeat.
-// Heartbeats overtake entries, so a gap proves no loss, however long it lasts: the link may be
-// slow. But if nothing has been received for as long as patience, the follower is asked whether it
-// has all that was sent. The question is a message without entries that keeps its place behind the
-// entries. When it arrives, they have arrived or are lost, and it is accepted or rejected
-// accordingly. So entries in flight are never repeated, and earlier delays don't matter (a tail
-// loss probe, RFC 8985, 7).
+// OnHeartbeatReply records the last index that the follower has received, according to its heartbeat reply.
+// Heartbeats can overtake entries, so a gap between sent and received entries does not prove a loss: the link may be
+// slow. But if the follower has received nothing for the duration patience, the leader sends an empty AppendEntries,
+// which is queued behind the entries. By the time it arrives, the entries have either arrived or been lost, and the
+// follower accepts or rejects it accordingly. So entries in flight are never resent, and earlier delays don't matter
+// (a tail loss probe, RFC 8985 §7).
 //
-// Entries that were received and not acknowledged wait for the follower's disk. A follower that was
-// restarted shows a gap, too. It must be probed before it may believe a commit index again.
+// Entries that were received but not acknowledged are waiting for the follower's disk. A restarted follower also
+// shows a gap, and must be probed before it may trust a commit index again.
 func (p *Progress) OnHeartbeatReply(now time.Duration, received raft.Index) {
 	if p.State == Snapshot {
 		return
@@ -349,9 +358,9 @@ func (p *Progress) OnHeartbeatReply(now time.Duration, received raft.Index) {
 	p.probeEmpty = true
 }
 
-// AnnounceCommit returns the commit index that the follower must be sent in a message of its own,
-// and notes that it is sent. ok is false if there is none: the follower lacks the entries, knows
-// the commit index, or will learn it from a message in flight.
+// AnnounceCommit returns the commit index that must be sent to the follower in a separate message, and records it as
+// sent. ok is false if no such message is needed: the follower lacks the entries, already knows the commit index, or
+// will learn it from a message in flight.
 func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	i = min(commit, p.Match)
 	if p.State != Replicate || len(p.window) > 0 || i <= p.announcedCommit {
@@ -361,9 +370,9 @@ func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	return i, true
 }
 
-// AnnounceOverdue is like [Progress.AnnounceCommit] for a follower that should know by now that the
-// log is committed up to overdue, whether or not it has acknowledged that. The message may overtake
-// the entries, so it does not replace the one that follows the acknowledgement.
+// AnnounceOverdue is like [Progress.AnnounceCommit], for a follower that should know by now that the log is committed
+// up to overdue, whether or not it has acknowledged those entries. The message may overtake the entries, so
+// AnnounceCommit still announces the index again after the acknowledgement.
 func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok bool) {
 	if p.State != Replicate || min(overdue, p.Next-1) <= max(p.announcedCommit, p.announcedEarly) {
 		return 0, false
@@ -376,7 +385,7 @@ func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok
 // Inflight returns the number of unanswered messages with entries, and the bytes of these entries.
 func (p *Progress) Inflight() (messages, bytes int) { return len(p.window), p.bytes }
 
-// begin enters a state.
+// begin enters state s with Next set to next, and forgets all messages in flight.
 func (p *Progress) begin(s State, next raft.Index) {
 	p.State, p.Next = s, next
 	p.window, p.bytes = p.window[:0], 0
@@ -387,5 +396,5 @@ func (p *Progress) begin(s State, next raft.Index) {
 	}
 }
 
-// Shrink frees the memory that is kept for a full window.
+// Shrink frees the unused capacity of the list of messages in flight.
 func (p *Progress) Shrink() { p.window = append([]sent(nil), p.window...) }
