@@ -6,8 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Ballot counts the votes of one candidacy (§5.2). Each voter counts once, however often its answer
-// arrives.
+// Ballot counts the votes of one election (§5.2). Each voter counts once, even if its answer is duplicated.
 type Ballot struct {
 	answers []answer // one for each voter
 }
@@ -17,11 +16,11 @@ type answer struct {
 	granted bool
 }
 
-// Reset forgets all answers: a new candidacy begins.
+// Reset forgets all answers, to start a new election.
 func (b *Ballot) Reset() { b.answers = b.answers[:0] }
 
-// Record notes a voter's answer. The first one stands, unless the voter was restarted with another
-// data directory since.
+// Record records a voter's answer. Only its first answer counts, unless the voter has since restarted with another
+// data directory.
 func (b *Ballot) Record(by raft.Incarnation, granted bool) {
 	at := slices.IndexFunc(b.answers, func(a answer) bool { return a.by.ID == by.ID })
 	if at < 0 {
@@ -31,9 +30,8 @@ func (b *Ballot) Record(by raft.Incarnation, granted bool) {
 	}
 }
 
-// Won reports whether a quorum granted its vote. In the first election of a group, a single refusal
-// is enough to lose: the voter that refuses may have the log of an earlier life of the group, see
-// [raft.Incarnation].
+// Won reports whether a quorum granted its vote. In the first election of a group, a single rejection loses the
+// election: the rejecting voter may have the log of an earlier group with the same name; see [raft.Incarnation].
 func (b *Ballot) Won(c *raft.Configuration) bool {
 	if !c.Founded() && slices.ContainsFunc(b.answers, func(a answer) bool { return !a.granted }) {
 		return false
@@ -52,8 +50,8 @@ func (b *Ballot) Unanimous(c *raft.Configuration) bool {
 	})
 }
 
-// Answer returns the incarnation of the voter that answered, 0 if it has not, and whether it
-// granted its vote.
+// Answer returns the incarnation with which voter id answered, and whether it granted its vote. The incarnation is 0
+// if the voter has not answered.
 func (b *Ballot) Answer(id raft.PeerID) (incarnation uint64, granted bool) {
 	for i := range b.answers {
 		if b.answers[i].by.ID == id {

@@ -6,16 +6,16 @@ import "github.com/jraft-go/jraft/raft"
 // leader.
 type Box struct {
 	commit    raft.Index
-	termStart raft.Index // first index of the leader's term; 0: this member does not lead
+	termStart raft.Index // the first index of the leader's term, or 0 if this member is not the leader
 }
 
 // Commit returns the commit index: every entry up to it is in the log of every future leader.
 func (b *Box) Commit() raft.Index { return b.commit }
 
-// Lead begins counting for a leader whose term starts at index first.
+// Lead enables Count, for a leader whose term starts at index first.
 func (b *Box) Lead(first raft.Index) { b.termStart = first }
 
-// Retire ends counting: this member no longer leads.
+// Retire disables Count, when this member stops being the leader.
 func (b *Box) Retire() { b.termStart = 0 }
 
 // OwnTermCommitted reports whether the leader has committed an entry of its own term. Only then
@@ -37,8 +37,8 @@ func (b *Box) Count(c *raft.Configuration, match func(raft.PeerID) raft.Index) b
 	return true
 }
 
-// Learn raises the commit index to i, and reports whether it rose. The caller guarantees that the
-// log up to i is the leader's.
+// Learn raises the commit index to i, and reports whether it rose. The caller guarantees that the log matches the
+// leader's up to i.
 func (b *Box) Learn(i raft.Index) bool {
 	if i <= b.commit {
 		return false

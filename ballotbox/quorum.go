@@ -1,5 +1,5 @@
-// Package ballotbox does the quorum arithmetic of Raft. A program that runs members needs nothing
-// of it: start with package node.
+// Package ballotbox does the quorum arithmetic of Raft. A program that runs members does not need to import it: start
+// with package node.
 //
 // It finds out what a quorum has agreed on: the commit index, the winner of an election, and the
 // last heartbeat round that proves leadership. Everything works for simple and for joint
@@ -10,8 +10,8 @@ package ballotbox
 
 import "github.com/jraft-go/jraft/raft"
 
-// Reached returns the highest value that a quorum of the voters has reached, given the value of
-// each. It is 0 for a configuration without voters. It allocates nothing for up to 9 voters.
+// Reached returns the highest value that a quorum of the voters has reached, where value returns each voter's value.
+// It returns 0 for a configuration without voters. It allocates nothing for up to 9 voters.
 func Reached[V ~uint64](c *raft.Configuration, value func(raft.PeerID) V) V {
 	v := majorityReached(c.Voters, value)
 	if c.Joint() {
