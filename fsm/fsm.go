@@ -36,27 +36,26 @@ type StateMachine interface {
 	// refuse a command, return an error as that value: the error of Node.Apply is only about
 	// replication. The entry's data may be kept, but not changed.
 	Apply(e raft.Entry) any
-	// Snapshot pins the current state, so that the Saver can write it while later entries are applied.
-	// It should return quickly, because nothing is applied in the meantime: cloning a map with a
-	// million keys takes 100 ms, a B-tree with copy-on-write a microsecond, see examples/tree. After
-	// an error the member continues, and tries again later.
+	// Snapshot captures the current state, so that the Saver can write it while later entries are applied. It should
+	// return quickly, because nothing is applied in the meantime: cloning a map with a million keys takes 100 ms, and
+	// cloning a copy-on-write B-tree a microsecond; see examples/tree. After an error the member continues, and tries
+	// again later.
 	Snapshot() (Saver, error)
-	// Restore replaces the whole state with that of a snapshot. The snapshot may come from another
-	// member, and may be older than the state if a backup is restored. What has expired by the Time of
-	// its Meta can be left out: no later entry has an earlier one. The reader must not be used after
-	// Restore returns. An error fails the member, unless the member is only trying a backup, see
-	// [BackupChecker].
+	// Restore replaces the whole state with that of a snapshot. The snapshot may come from another member, and may be
+	// older than the state if a backup is restored. Data that has expired by r.Meta().Time can be left out, because
+	// no later entry has an earlier time. The reader must not be used after Restore returns. An error fails the
+	// member, unless the member is only testing a backup; see [BackupChecker].
 	Restore(r SnapshotReader) error
 }
 
-// Saver writes a pinned state to a snapshot.
+// Saver writes the state that StateMachine.Snapshot captured to a snapshot.
 type Saver interface {
 	// Save writes the state. Entries are applied concurrently, and the state may even be restored.
 	// When ctx ends, Save should return early, with an error. After an error the snapshot is
 	// discarded, and another one is taken later. A panic fails the member.
 	Save(ctx context.Context, w SnapshotWriter) error
-	// Release releases the pinned state. It is called exactly once: after Save, or without it. It may
-	// run concurrently with Apply.
+	// Release releases the captured state. It is called exactly once, after Save or instead of it. It may run
+	// concurrently with Apply.
 	Release()
 }
 
@@ -98,14 +97,12 @@ type SnapshotReader interface {
 // the batch counts as applied. See examples/bolt, which applies a batch in one transaction.
 type BatchApplier interface{ ApplyBatch(b *Batch) error }
 
-// LeaderWatcher is an optional interface of a [StateMachine] that needs to know when this member
-// leads. OnLeaderStart is called after all entries of earlier terms are applied. Each one is
-// followed by one OnLeaderStop, with the reason. Both are called like Apply, and don't delay the
-// protocol.
+// LeaderWatcher is an optional interface of a [StateMachine] that needs to know when this member leads. OnLeaderStart
+// is called after all entries of earlier terms are applied. Each call is followed by one OnLeaderStop, with the
+// reason. Both are called in sequence with Apply, and don't delay the protocol.
 //
-// So two members may both be between the two calls: one that was cut off, or whose Apply hangs,
-// learns late that another one leads. For work that only one member may do at a time, use
-// node.Node.WhileLeading.
+// Two members may therefore both be between the two calls: a member that is partitioned, or whose Apply hangs, learns
+// late that another member leads. For work that only one member may do at a time, use node.Node.WhileLeading.
 type LeaderWatcher interface {
 	OnLeaderStart(t raft.Term)
 	OnLeaderStop(cause error)
@@ -116,41 +113,41 @@ type LeaderWatcher interface {
 // between calls of Apply. After Restore it is called with that of the snapshot.
 type ConfigurationWatcher interface{ OnConfiguration(c raft.Configuration) }
 
-// Durable is an optional interface of a [StateMachine] that keeps its state on disk by itself, for
-// instance in a database. Give node.Start the machine with that state: nothing is restored, and
-// only what follows is applied. So no start has to read or copy the state, however large it is.
+// Durable is an optional interface of a [StateMachine] that keeps its state on disk by itself, for instance in a
+// database. Pass node.Start the machine with its stored state: nothing is restored, and only later entries are
+// applied. A start therefore never reads or copies the state, however large it is.
 //
-// Apply must store the index of the entry together with its effect, in one transaction, and Restore
-// that of Meta().Last together with the new state. Otherwise a crash between the two would make a
-// command count twice, or not at all.
+// Apply must store the index of the entry together with its effect, in one transaction. Likewise, Restore must store
+// the index of Meta().Last together with the new state. Otherwise a crash between the two writes would apply a
+// command twice, or not at all.
 //
-// The member saves such a state only when a backup or another member needs it. Its own snapshots
-// are mere marks: the log is kept from there on.
+// The member saves such a state only when a backup or another member needs it. Its own snapshots contain only
+// metadata, which records how far the log can be compacted.
 type Durable interface {
-	// Applied returns the index of the last entry in the state; 0: there is no state. It first makes
-	// that state durable, if Apply has not: what it returns must survive a power loss, because the
-	// entries may then be removed from the log. It is called at the start, and later between two calls
-	// of Apply. After an error at the start the member does not start; later it tries again.
+	// Applied returns the index of the last entry in the state, or 0 if there is no state. It must first make that
+	// state durable if Apply has not, because the entries up to the returned index may then be removed from the log.
+	// It is called at the start, and later between two calls of Apply. An error at the start prevents the member from
+	// starting. After a later error, the member tries again.
 	Applied() (raft.Index, error)
 }
 
-// BackupChecker is an optional interface of a [StateMachine] that can tell whether Restore would
-// accept a backup, without changing its state. Node.Restore of package node asks it on one member,
-// and fails with its error before the group gets the backup. It is called like Apply.
+// BackupChecker is an optional interface of a [StateMachine] that can check whether Restore would accept a backup,
+// without changing its state. Node.Restore of package node calls CheckBackup on one member, in sequence with Apply,
+// and fails with its error before the group gets the backup.
 //
-// Without it that member tries the backup: it takes a snapshot, restores the backup, and restores
-// the snapshot. Implement it if that takes too long, or if the program reads the state without
+// Without this interface, that member does a trial restore: it takes a snapshot, restores the backup, and restores
+// the snapshot again. Implement the interface if that takes too long, or if the program reads the state without
 // node.Query, and must not see a backup before it takes effect.
 type BackupChecker interface{ CheckBackup(r SnapshotReader) error }
 
 // Digester is an optional interface of a [StateMachine] whose state can be compared with that of
 // the other members, see node.Node.Verify.
 type Digester interface {
-	// Digest pins the current state as Snapshot does, and is called like it. The member hashes what
+	// Digest captures the current state as Snapshot does, and is called under the same rules. The member hashes what
 	// the Saver writes, and stores nothing. Equal states must give equal bytes on all members of one
-	// node.Options.Version: write maps in sorted order, and leave out what is local, such as the
-	// layout of a database. If snapshots are written that way, return Snapshot(). Several Savers may
-	// be in use at once. After an error this member is left out of the comparison.
+	// node.Options.Version: write maps in sorted order, and leave out local details, such as the layout of a
+	// database. If snapshots are written that way, return Snapshot(). Several Savers may be in use at once. After an
+	// error this member is left out of the comparison.
 	Digest() (Saver, error)
 }
 
@@ -172,6 +169,6 @@ func (b *Batch) Result(i int) any { return b.results[i] }
 // ApplyBatch, need it.
 func (b *Batch) Reset(entries []raft.Entry) {
 	b.Entries = entries
-	clear(b.results) // also those that the new ones do not overwrite
+	clear(b.results) // also release the old results beyond the new length
 	b.results = append(b.results[:0], make([]any, len(entries))...)
 }
