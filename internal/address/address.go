@@ -21,8 +21,7 @@ var (
 	hostName = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?$`)
 )
 
-// CheckText refuses characters that can't be seen. That is all one can ask of an address for a
-// custom dialer.
+// CheckText rejects unprintable characters. Nothing more can be checked in an address for a custom dialer.
 func CheckText(addr string) error {
 	for _, r := range addr {
 		if !unicode.IsPrint(r) || r == utf8.RuneError {
@@ -32,8 +31,8 @@ func CheckText(addr string) error {
 	return nil
 }
 
-// Check refuses typing mistakes in an address whose dialer is not known. Forms that only a custom
-// dialer understands pass, such as unix:/run/raft.sock, mem:0, a:8080/raft or, for vsock, 3:70000.
+// Check rejects common typos in an address whose dialer is not known. It accepts forms that only a custom dialer
+// understands, such as unix:/run/raft.sock, mem:0, a:8080/raft or, for vsock, 3:70000.
 func Check(addr string) error {
 	if err := CheckText(addr); err != nil {
 		return err
@@ -57,8 +56,8 @@ func Check(addr string) error {
 	return nil
 }
 
-// CheckTyped is [Check] for an address from a flag. After a host, what begins like a port number
-// has to be one.
+// CheckTyped is like [Check], but stricter, for an address from a command-line flag. It also rejects URLs and, after
+// a valid host, a port that begins like a number but is not a valid port number.
 func CheckTyped(addr string) error {
 	if err := Check(addr); err != nil {
 		return err
@@ -84,13 +83,13 @@ func isLocal(host string) bool {
 	return IsLoopback(host) || ip.IsUnspecified()
 }
 
-// IsLoopback reports whether only this machine reaches a host. It looks up no name.
+// IsLoopback reports whether host is "localhost" or a loopback IP address. It does no DNS lookup.
 func IsLoopback(host string) bool {
 	ip, _ := netip.ParseAddr(host)
 	return host == "localhost" || ip.IsLoopback()
 }
 
-// CheckTCP refuses an address that [net.Dial] can never connect to. It looks up no host.
+// CheckTCP rejects an address that [net.Dial] can never connect to. It does no DNS lookup.
 func CheckTCP(addr string) error {
 	if err := CheckTyped(addr); err != nil {
 		return err
@@ -102,7 +101,7 @@ func CheckTCP(addr string) error {
 	return CheckHost(host)
 }
 
-// CheckHost refuses what is neither a host name nor an IP address.
+// CheckHost returns an error if host is neither a host name nor an IP address.
 func CheckHost(host string) error {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return nil

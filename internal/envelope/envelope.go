@@ -1,16 +1,16 @@
-// Package envelope holds what every message says about its sender, whatever its body: above all,
-// how much of the protocol the sender understands. That is how the protocol grows without stopping
-// a group: something new is sent or written only when its readers understand it.
+// Package envelope defines the sender information that every message carries, whatever its body. Above all, that is
+// how much of the protocol the sender understands. This lets the protocol grow during rolling upgrades: a new feature
+// is sent or written only when its readers understand it.
 package envelope
 
-// Revision numbers the additions to wire version 1. A member that understands a revision
-// understands all earlier ones. A release that adds a message, a field or a kind of entry adds a
-// revision; one that is released never changes. docs/internals/FORMAT.md lists what each has added.
+// Revision numbers the additions to wire version 1. A member that understands a revision understands all earlier
+// ones. A release that adds a message, a field or a kind of entry adds a revision, and a released revision never
+// changes. docs/internals/FORMAT.md lists what each revision has added.
 type Revision uint8
 
-// The revisions.
+// These are the known revisions.
 const (
-	Revision0 Revision = iota // of members that don't say what they understand
+	Revision0 Revision = iota // the revision of members that don't announce one
 	Revision1
 	Revision2
 	Revision3
@@ -26,17 +26,24 @@ const MaxBytes = 64
 type Envelope struct {
 	// Understands is the newest revision that the sender reads.
 	Understands Revision
-	// Revision is the one in which the message is written: the newest that both sides are known to
-	// read. A transport that knows better may lower it. In Revision0, messages with binary bodies lose
+	// Revision is the revision in which the message is written: the newest that both sides are known to read. A
+	// transport may lower it if it knows that the receiver is older. In Revision0, messages with binary bodies lose
 	// the fields below on the wire.
 	Revision Revision
 
-	Life        uint64 // of the sender's group; 0: it has none
-	Incarnation uint64 // of the sender's data directory; 0: the receiver has no use for it
-	Member      bool   // the receiver is in the sender's configuration
-	Tentative   bool   // Life is not known to be committed
-	Recovered   uint64 // the term of the last recovery of the sender's group; 0: it knows of none
+	// Life is the life ID of the sender's group, which distinguishes groups that were bootstrapped under the same
+	// name. It is 0 if the sender has none yet.
+	Life uint64
+	// Incarnation identifies the sender's data directory. It is 0 if the receiver does not need it.
+	Incarnation uint64
+	// Member is true if the receiver is in the sender's configuration.
+	Member bool
+	// Tentative is true if Life is not known to be committed.
+	Tentative bool
+	// Recovered is the term of the group's last forced recovery, or 0 if the sender knows of none.
+	Recovered uint64
 
-	// Via is the address to send the message to; empty: that of its receiver. It is not encoded.
+	// Via, if not empty, is the address to send the message to, instead of the receiver's usual address. It is not
+	// encoded.
 	Via string
 }

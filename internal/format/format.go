@@ -1,6 +1,5 @@
-// Package format makes the errors about stored data that is intact, but was written by a release
-// with another format. They wrap [raft.ErrFormat] and never [raft.ErrCorrupt], because the cure for
-// damage is to give the data up.
+// Package format creates the errors for stored data that is intact, but was written by a release with another format.
+// They wrap [raft.ErrFormat] and never [raft.ErrCorrupt], because the remedy for corruption is to discard the data.
 package format
 
 import (
@@ -22,8 +21,8 @@ func Version(what string, found, known uint32) error {
 		raft.ErrFormat, what, found, known, next)
 }
 
-// Unknown returns the error for a kind, a flag or an operation that a later release has added. The
-// caller has verified the checksum over it.
+// Unknown returns the error for a kind, a flag or an operation that a later release has added. The caller must have
+// verified the data's checksum, to rule out corruption.
 func Unknown(what string, value byte) error {
 	return fmt.Errorf("%w: %s is %d, which this program does not know: %s", raft.ErrFormat, what,
 		value, upgrade)

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 )
 
-// Default returns a logger that passes warnings and errors to [slog.Default]. So operators learn
-// what needs their attention, and nobody else is disturbed.
+// Default returns a logger that passes only warnings and errors to [slog.Default], so that by default the library
+// logs only what needs an operator's attention.
 func Default() *slog.Logger { return slog.New(warnings{slog.Default().Handler()}) }
 
 type warnings struct{ slog.Handler }

@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	// Of the lines with one message, burst are passed on in a window. When a process dies, thousands
-	// of groups have the same to say.
+	// At most burst lines with the same message are logged in each window. When a process dies, thousands of groups
+	// would otherwise log the same message.
 	burst  = 20
 	window = 10 * time.Second
 
-	maxQueued = 4096 // lines
-	maxKinds  = 256  // messages that are counted at a time; all others count as one
+	maxQueued = 4096 // limits the lines in the queue
+	maxKinds  = 256  // limits the distinct messages that are counted; all further messages share one count
 )
 
-// Queue passes lines to a handler in another goroutine, which exists while there are any. So a slow
-// handler delays nobody. Lines that repeat a message too often are counted instead.
+// Queue passes log lines to a handler in a background goroutine, so that a slow handler never blocks the caller. The
+// goroutine runs only while lines are queued. Lines that repeat a message too often are counted instead of logged.
 type Queue struct {
 	to slog.Handler
 
 	mu      sync.Mutex
 	lines   []line
 	kinds   map[string]*kind
-	drained chan struct{} // closed when the goroutine ends; nil: there is none
+	drained chan struct{} // closed when the goroutine ends; nil while it is not running
 	closed  bool
 }
 
@@ -35,9 +35,9 @@ type line struct {
 	from *queued
 }
 
-// kind counts the lines with one message in a window.
+// kind counts the lines that have the same message during one window.
 type kind struct {
-	level           slog.Level // the highest
+	level           slog.Level // the highest level among these lines
 	passed, omitted int
 	end             *time.Timer
 }
@@ -80,7 +80,7 @@ func (q *Queue) kindOf(r *slog.Record) *kind {
 	return k
 }
 
-// endWindow says how many lines with a message were omitted.
+// endWindow logs how many lines with this message were omitted, and resets their count.
 func (q *Queue) endWindow(message string) {
 	k := q.kinds[message]
 	if k == nil {
@@ -130,13 +130,13 @@ func (q *Queue) take() (lines []line) {
 	return lines
 }
 
-// write ignores a handler that fails or panics: there is nowhere to report it.
+// write passes the line to its handler. It ignores an error or a panic, because there is nowhere to report it.
 func (l *line) write() {
 	defer func() { _ = recover() }()
 	_ = l.from.handler().Handle(context.Background(), l.Record)
 }
 
-// Close returns when the handler has had all lines. Later ones are dropped.
+// Close waits until the handler has received all queued lines. Later lines are dropped.
 func (q *Queue) Close() {
 	q.mu.Lock()
 	q.closed = true
@@ -150,8 +150,8 @@ func (q *Queue) Close() {
 	}
 }
 
-// queued is a handler that writes to a queue. It is the queue's own, or adds attributes or a group
-// to its parent.
+// queued is a slog.Handler that writes to a Queue. It is either the queue's root handler, or adds attributes or a
+// group to its parent.
 type queued struct {
 	queue  *Queue
 	parent *queued

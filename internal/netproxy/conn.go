@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// One direction of a connection has at most maxSegments of segmentBytes in flight.
+// Each direction of a connection has at most maxSegments segments in flight, each of up to segmentBytes.
 const (
 	segmentBytes = 64 << 10
 	maxSegments  = 1024
@@ -18,14 +18,14 @@ const (
 // Conn is a connection through the network.
 type Conn struct {
 	n      *Network
-	path   path            // from the host that dialed
-	ctx    context.Context // ends with the connection
+	path   path            // the direction from the host that dialed
+	ctx    context.Context // canceled when the connection ends
 	cancel context.CancelFunc
-	held   map[string]bool // by sending host; guarded by n.mu
+	held   map[string]bool // the hosts whose data Conn.Hold blocks; guarded by n.mu
 	bytes  atomic.Int64
 }
 
-// segment is data in flight. Without data it is the end of the connection.
+// segment is data in flight. A segment with nil data marks the end of the connection.
 type segment struct {
 	data    []byte
 	arrival time.Time
@@ -34,8 +34,8 @@ type segment struct {
 // Reset ends the connection at both ends at once. What is in flight is lost.
 func (c *Conn) Reset() { c.cancel() }
 
-// Hold is [Network.Hold] for what one of the two hosts sends over this connection alone, as when a
-// NAT has forgotten it.
+// Hold is like [Network.Hold], but blocks only the data that host from sends over this connection, as when a NAT has
+// forgotten the connection.
 func (c *Conn) Hold(from string) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *Conn) run(client net.Conn, dial func() (net.Conn, error)) {
 	}
 	defer server.Close()
 	c.carry(out, client, server)
-	c.travel(out) // ACK, before which the server can't send
+	c.travel(out) // ACK; the server can't send before it arrives
 	c.carry(back, server, client)
 	<-c.ctx.Done()
 }
@@ -90,7 +90,7 @@ func (c *Conn) carry(p path, src, dst net.Conn) {
 		defer c.cancel()
 		for s := range flight {
 			if c.await(p, s.arrival) && s.data != nil {
-				n, _ := dst.Write(s.data) // if dst is closed, the other direction tells src in due time
+				n, _ := dst.Write(s.data) // if dst is closed, the opposite direction delivers the close to src
 				c.bytes.Add(int64(n))
 			}
 		}
@@ -118,11 +118,11 @@ func (c *Conn) send(p path, src net.Conn, flight chan<- segment) {
 	}
 }
 
-// travel waits for a packet that leaves now.
+// travel waits for as long as a packet that is sent now takes to arrive over p.
 func (c *Conn) travel(p path) bool { return c.await(p, time.Now().Add(c.n.delay(p))) }
 
-// await waits for the arrival, and then while the path is held. It returns false if the connection
-// has ended.
+// await waits until arrival, and then for as long as p is blocked by Hold. It returns false if the connection has
+// ended.
 func (c *Conn) await(p path, arrival time.Time) bool {
 	for c.sleepUntil(arrival) {
 		c.n.mu.Lock()

@@ -1,5 +1,5 @@
-// Package netproxy puts a bad network between the hosts of a test or benchmark: delay, a limited
-// uplink, resets and black holes.
+// Package netproxy simulates a bad network between the hosts of a test or benchmark: delay, a limited uplink, resets
+// and black holes.
 //
 // [Network.Listen] starts a TCP proxy on loopback for the connections of one host to another.
 // [Network.Pipe] does the same in memory, and works in the virtual time of testing/synctest. Like a
@@ -30,8 +30,8 @@ type uplink struct {
 	freeAt         time.Time
 }
 
-// Network is a set of hosts, known by any names. All methods may be called concurrently, and apply
-// to open connections, too.
+// Network is a set of hosts with arbitrary names. All methods may be called concurrently, and also affect connections
+// that are already open.
 type Network struct {
 	wg sync.WaitGroup
 
@@ -80,7 +80,7 @@ func (n *Network) ListenFunc(from, to string, dial func() (net.Conn, error)) (st
 	return l.Addr().String(), nil
 }
 
-// Pipe returns a connection in memory from one host to another, which dial reaches.
+// Pipe returns an in-memory connection between two hosts. The function dial connects to the target.
 func (n *Network) Pipe(from, to string, dial func() (net.Conn, error)) net.Conn {
 	theirs, ours := net.Pipe()
 	n.proxy(path{from, to}, ours, dial)
@@ -166,8 +166,8 @@ func (n *Network) delay(p path) time.Duration {
 // turnBytes is how much a connection sends over a limited uplink before the next one has its turn.
 const turnBytes = 8 << 10
 
-// reserve takes a turn on a host's uplink. It returns how many of the bytes fit, and when they have
-// left.
+// reserve schedules up to turnBytes on a host's uplink. It returns how many of the bytes it scheduled, and when they
+// will have been sent.
 func (n *Network) reserve(host string, bytes int) (int, time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

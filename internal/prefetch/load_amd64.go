@@ -2,7 +2,7 @@
 
 package prefetch
 
-// load issues a prefetch instruction for each line. That never faults, whatever the address.
+// load issues a prefetch instruction for each cache line in spans. A prefetch never faults, whatever the address.
 //
 //go:noescape
 func load(spans []span)

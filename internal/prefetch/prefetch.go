@@ -1,8 +1,8 @@
 // Package prefetch asks the processor to load memory before it is used.
 //
-// Among thousands of groups, a member has left the processor's caches by the time of its next turn.
-// The turn would then follow some twenty pointers, and wait for the memory at each. So each turn
-// notes what the member consists of, and its shard loads all of that at once, one turn ahead.
+// With thousands of groups, a member's memory has left the processor's caches by the next time that its event loop
+// runs. The loop would then follow some twenty pointers, and stall on each. So each iteration records the addresses
+// of the member's data, and its shard prefetches all of them while it is still processing the previous member.
 //
 // It is only a hint. A list that is incomplete or outdated costs time, and changes nothing else. On
 // processors other than amd64 nothing is loaded.
@@ -11,26 +11,27 @@ package prefetch
 import "unsafe"
 
 const (
-	lineBytes = 64 // of a cache line
+	lineBytes = 64 // the size of a cache line
 	maxLines  = lineBytes - 1
 	// sliceBytes is how much of a slice is loaded. The processor detects a longer scan by itself.
 	sliceBytes = 3 * lineBytes
 )
 
-// List is a bounded list of places in memory; what does not fit is left out. It holds no pointers,
-// so it keeps nothing alive. The zero value is empty.
+// List is a bounded list of memory ranges. Ranges that don't fit are ignored. It contains no pointers, so it keeps
+// nothing alive. The zero value is empty.
 type List struct {
 	count int
 	spans [24]span
 }
 
-// span is the address of a cache line. Its low bits, which are free, count the lines from there on.
+// span is a range of cache lines. It is the address of the first line, with the number of lines in the otherwise
+// unused low bits.
 type span uintptr
 
 // Reset empties the list.
 func (l *List) Reset() { l.count = 0 }
 
-// Load starts to load all places, and does not wait for them.
+// Load starts to prefetch all ranges, and does not wait for them.
 func (l *List) Load() { load(l.spans[:l.count]) }
 
 // Add adds what p points to, unless it is nil.
@@ -40,7 +41,7 @@ func Add[T any](l *List, p *T) {
 	}
 }
 
-// AddSlice adds the first elements of a slice, and its capacity for those that will be appended.
+// AddSlice adds the first few cache lines of a slice, including spare capacity that an append will use.
 func AddSlice[T any](l *List, s []T) {
 	first := unsafe.SliceData(s)
 	l.add(uintptr(unsafe.Pointer(first)), min(uintptr(cap(s))*unsafe.Sizeof(*first), sliceBytes))
