@@ -6,8 +6,8 @@ import upstream "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
 
 //lint:file-ignore SA1019 Programs may still use the deprecated names.
 
-// These are the very types of hashicorp/raft, so stores, transports and state machines that were
-// written for it fit.
+// These are aliases for the types of hashicorp/raft, so stores, transports and state machines that were written for
+// that library work unchanged.
 type (
 	AppendEntriesRequest        = upstream.AppendEntriesRequest
 	AppendEntriesResponse       = upstream.AppendEntriesResponse
@@ -114,7 +114,7 @@ const (
 	SuggestedMaxDataSize    = upstream.SuggestedMaxDataSize
 )
 
-// The very error values of hashicorp/raft. They are returned unwrapped, so == works.
+// These are the identical error values of hashicorp/raft. They are returned unwrapped, so == works.
 var (
 	ErrAbortedByRestore                = upstream.ErrAbortedByRestore
 	ErrCantBootstrap                   = upstream.ErrCantBootstrap

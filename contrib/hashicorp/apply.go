@@ -76,7 +76,7 @@ func (r *Raft) VerifyLeader() Future {
 	})
 }
 
-// leading returns the status, and an error unless this member leads.
+// leading returns the member's status, and an error unless the member is the leader.
 func (r *Raft) leading() (node.Status, error) {
 	s := r.Node().Status()
 	switch r.stateOf(&s) {
@@ -88,8 +88,8 @@ func (r *Raft) leading() (node.Status, error) {
 	return s, ErrNotLeader
 }
 
-// tenure returns a context that ends a grace period after the leadership in s does. Calls of the
-// node would otherwise wait for the next leader, however long that takes.
+// tenure returns a context that is canceled a grace period after the leadership described by s ends. Without it,
+// calls of the node would wait indefinitely for the next leader.
 func (r *Raft) tenure(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.life)
 	go func() {

@@ -17,17 +17,17 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// maxIndexGap bounds the barriers with which [Raft.Restore] reaches the index of a snapshot.
+// maxIndexGap limits how many barrier entries [Raft.Restore] appends to reach the index of a snapshot.
 const maxIndexGap = 10_000_000
 
-// Restore replaces the state of the group with a snapshot. Only the leader accepts it. Later
-// entries have higher indexes than meta.Index: the log is filled with barriers up to there, and
-// Restore fails if that takes more than ten million. The timeout bounds only the wait to begin.
-// It ends with the leadership; after [ErrLeadershipLost] the state may have been replaced.
+// Restore replaces the state of the group with a snapshot. Only the leader accepts it. To give later entries higher
+// indexes than meta.Index, it fills the log with barriers up to that index, and fails if that takes more than ten
+// million. The timeout bounds only the wait to begin. Restore is aborted if the member loses leadership; after
+// [ErrLeadershipLost] the state may have been replaced.
 //
-// The state machine of this member first tries the snapshot, which then travels through the log,
-// see node.Node.Restore. hashicorp/raft can't apply those entries, so the way back is closed until
-// every member has removed them, which each does at once with a snapshot of its own.
+// The state machine of this member first does a trial restore. The snapshot is then replicated through the log; see
+// node.Node.Restore. hashicorp/raft can't apply those entries, so a member can't switch back to it until they are
+// compacted. Each member compacts them immediately, by taking a snapshot of its own.
 func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Duration) error {
 	metrics.count("restore")
 	defer metrics.since(time.Now(), "restoreUserSnapshot")
@@ -73,13 +73,13 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	return r.theirError(err)
 }
 
-// awaitFollowers waits until a majority of the voters has applied an entry, as it has when Restore
-// of hashicorp/raft returns. Other members get HeartbeatTimeout for that.
+// awaitFollowers waits until a majority of the voters has applied the entry at index, as is the case when Restore of
+// hashicorp/raft returns. It waits for the other members too, but only for HeartbeatTimeout.
 func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 	for limit := time.Now().Add(r.config.Load().HeartbeatTimeout); ctx.Err() == nil; pause(ctx) {
 		s, voters, all := r.Node().Status(), 1, true
 		for _, p := range s.Peers {
-			// Applied is 0 if the peer does not say.
+			// Applied is 0 if the peer does not report it.
 			switch has := p.Applied >= index || p.Applied == 0 && p.Match >= index; {
 			case !has:
 				all = false
@@ -104,9 +104,9 @@ func (r *Raft) fillLog(index uint64) (err error) {
 	return err
 }
 
-// RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum.
-// It is the function of hashicorp/raft, but refuses a log with entries of [Raft.Restore] that no
-// snapshot covers, because it would skip them.
+// RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum. It calls the
+// function of the same name in hashicorp/raft. Since that would skip the entries of [Raft.Restore], it rejects a log
+// with such entries that no snapshot covers.
 func RecoverCluster(conf *Config, fsm FSM, logs LogStore, stable StableStore, snaps SnapshotStore,
 	trans Transport, configuration Configuration,
 ) error {
@@ -127,8 +127,8 @@ func (s withoutRestores) GetLog(index uint64, l *Log) error {
 	return err
 }
 
-// scratch is a store of our own in a temporary directory. Backups pass through one, so that they
-// have the format that raftctl and node.Import read.
+// scratch is a jraft snapshot store in a temporary directory. Backups are copied through it, to convert them to the
+// format that raftctl and node.Import read.
 type scratch struct {
 	*snapshot.Files
 	path string
@@ -179,7 +179,7 @@ func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
 		meta.Last, meta.State = lastOf(opened), jraft.Index(opened.Index)
 	}
 	dir, _, err := s.copyToScratch(meta, content)
-	_ = content.Close() // it was only read
+	_ = content.Close() // a read-only stream loses nothing if Close fails
 	if err != nil {
 		return err
 	}
@@ -187,28 +187,28 @@ func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
 	return dir.Export(w, meta.Last)
 }
 
-// rewind is for a live store whose state lies between the parts of a restore. A member that began
-// there would miss the first parts, and so the restore. It begins at the snapshot that Stage has
-// noted instead, and the state machine skips what it has.
+// rewind handles a live store (see snapshotStore) whose state is at an index between the entries of a restore. A
+// member that started at that index would miss the earlier entries, and so the whole restore. rewind makes it start
+// at the snapshot that Stage recorded instead. The state machine skips the entries that it already has.
 func (s *snapshotStore) rewind(logs *logStore) error {
 	raw, err := optional(s.stable.Get([]byte(keyRestore)))
 	var n snapshotNote
-	if err != nil || json.Unmarshal(raw, &n) != nil { // there may be none
+	if err != nil || json.Unmarshal(raw, &n) != nil { // the key is missing if there was never a restore
 		return err
 	}
 	if first, _, err := logs.bounds(); err != nil || first > uint64(n.Index)+1 {
-		return err // a snapshot has been taken since, so the restore was over
+		return err // the log has been compacted since, so the restore is over
 	}
 	parts := false
 	for i := n.Index + 1; i <= s.newest.Last.Index; i++ {
 		e, err := logs.entry(i)
 		if errors.Is(err, ErrLogNotFound) {
-			return nil // the state was installed beyond this log
+			return nil // the state came from an installed snapshot beyond the end of the log
 		} else if err != nil {
 			return err
 		}
 		if i == s.newest.Last.Index && e.ID() != s.newest.Last {
-			return nil // the state was installed over this log
+			return nil // the state came from an installed snapshot that conflicts with the log
 		}
 		parts = parts || e.Kind == jraft.EntryRestore
 	}

@@ -12,8 +12,8 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// Config.RestoreCommittedLogs came with hashicorp/raft 1.8. This package also builds with 1.7, so
-// it looks for that field at run time, and the names here are not aliases.
+// Config.RestoreCommittedLogs was added in hashicorp/raft 1.8. This package also builds with 1.7, so it looks that
+// field up by reflection, and defines the related names itself instead of aliasing them.
 
 // ErrIncompatibleLogStore is the error of [NewRaft] if Config.RestoreCommittedLogs is set, and the
 // store is not a [CommitTrackingLogStore].
@@ -26,7 +26,7 @@ type CommitTrackingLogStore interface {
 	LogStore
 	// StageCommitIndex sets the index that the next StoreLogs writes, atomically with its entries.
 	StageCommitIndex(index uint64) error
-	// GetCommitIndex returns the last index that was written; 0: there is none.
+	// GetCommitIndex returns the last commit index that was written, or 0 if there is none.
 	GetCommitIndex() (uint64, error)
 }
 
@@ -50,12 +50,13 @@ func (s *InmemCommitTrackingStore) StageCommitIndex(index uint64) error {
 // GetCommitIndex implements [CommitTrackingLogStore].
 func (s *InmemCommitTrackingStore) GetCommitIndex() (uint64, error) { return s.commit.Load(), nil }
 
-// restoreCommittedLogs returns that field; it is not valid with hashicorp/raft 1.7.
+// restoreCommittedLogs returns the field c.RestoreCommittedLogs. The result is the zero Value with hashicorp/raft
+// 1.7, which lacks the field.
 func restoreCommittedLogs(c *Config) reflect.Value {
 	return reflect.ValueOf(c).Elem().FieldByName("RestoreCommittedLogs")
 }
 
-// trackCommits honors Config.RestoreCommittedLogs from now on.
+// trackCommits arranges for the commit index to be stored with each append, if Config.RestoreCommittedLogs is set.
 func (r *Raft) trackCommits() error {
 	if field := restoreCommittedLogs(r.config.Load()); !field.IsValid() || !field.Bool() {
 		return nil
@@ -70,7 +71,7 @@ func (r *Raft) trackCommits() error {
 		if n := r.Node(); n != nil {
 			s := n.Status()
 			commit = max(commit, min(uint64(s.Applied), r.LastIndex()))
-			if uint64(s.LastTerm) == last.Term { // or else the member may have replaced these entries
+			if uint64(s.LastTerm) == last.Term { // in another term, the member may already have replaced these entries
 				commit = max(commit, uint64(s.Commit))
 			}
 		}
@@ -79,8 +80,8 @@ func (r *Raft) trackCommits() error {
 	return nil
 }
 
-// replayCommitted applies what the store knows to be committed, before the member starts. It leaves
-// a restore, and all after it, to the member.
+// replayCommitted applies the entries up to the stored commit index, before the member starts. It stops at the first
+// entry of a restore, and leaves the rest to the member.
 func (r *Raft) replayCommitted() error {
 	commit, err := r.logs.logs.(CommitTrackingLogStore).GetCommitIndex()
 	if err != nil {
@@ -96,7 +97,7 @@ func (r *Raft) replayCommitted() error {
 		case e.Kind == jraft.EntryRestore:
 			return nil
 		case e.Kind == jraft.EntryConfiguration:
-			c, _ := jraft.DecodeConfiguration(e.Index, e.Data) // Load has decoded it
+			c, _ := jraft.DecodeConfiguration(e.Index, e.Data) // logStore.load has already decoded it successfully
 			m.OnConfiguration(c)
 		case e.Kind == jraft.EntryCommand && batches:
 			var b fsm.Batch

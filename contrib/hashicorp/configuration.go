@@ -17,14 +17,15 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// These are message.PortableLife and message.ForeignIncarnation. This package can't import internal
-// ones, because it is also built under the path of hashicorp/raft.
+// These constants duplicate message.PortableLife and message.ForeignIncarnation. This package can't import internal
+// packages, because it is also built under the import path of hashicorp/raft.
 const (
 	portableLife       = 1
 	foreignIncarnation = 1
 )
 
-// opaquePort makes host:port of an address that has another form, as those of [InmemTransport] do.
+// opaquePort is appended to an address that is not host:port, such as those of [InmemTransport], to give it that
+// form.
 const opaquePort = ":opaque"
 
 func peerAddr(a ServerAddress) string {
@@ -47,9 +48,9 @@ func serverAddress(addr string) ServerAddress {
 	return ServerAddress(addr)
 }
 
-// ourConfiguration translates a configuration of hashicorp/raft. Each member does that by itself,
-// and must get the same result however much of the log it has. So life and incarnations are
-// constants and the origin stays unknown: a takeover continues a group, and never founds one.
+// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Each member converts independently, and
+// must get the same result however much of the log it has. So the life ID and the incarnations are constants, and the
+// origin stays unknown: a member that switches libraries continues an existing group, and never bootstraps one.
 func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error) {
 	ours := jraft.Configuration{Index: jraft.Index(index), Life: portableLife}
 	for _, s := range c.Servers {
@@ -68,7 +69,8 @@ func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error
 	return ours, ours.Validate()
 }
 
-// theirConfiguration returns the servers, sorted by id. A joint configuration becomes its target.
+// theirConfiguration converts c to a configuration of hashicorp/raft, with the servers sorted by id. For a joint
+// configuration, it returns the target.
 func theirConfiguration(c jraft.Configuration) Configuration {
 	var servers []Server
 	for suffrage, peers := range [...][]jraft.Peer{Voter: c.Voters, Nonvoter: c.Learners} {
@@ -86,7 +88,7 @@ func theirConfiguration(c jraft.Configuration) Configuration {
 	return Configuration{Servers: servers}
 }
 
-// sameServers reports whether hashicorp/raft would see no difference.
+// sameServers reports whether a and b convert to the same configuration of hashicorp/raft.
 func sameServers(a, b jraft.Configuration) bool {
 	return slices.Equal(theirConfiguration(a).Servers, theirConfiguration(b).Servers)
 }

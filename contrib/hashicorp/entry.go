@@ -12,21 +12,22 @@ import (
 )
 
 const (
-	// commandMark begins a command of ours that stands for more than data: its type, the length of
-	// its extensions in 4 bytes, the extensions and the data follow. It is sent, but never stored.
+	// commandMark begins a jraft command that encodes a Log with more than just Data. It is followed by the log type,
+	// the length of the extensions in 4 bytes, the extensions, and the data. This form is sent to peers, but never
+	// stored.
 	commandMark = "\x00jraft/log\xf1\x9c\x07\xd4\x5e\x01"
 	commandHead = len(commandMark) + 1 + 4
 
-	// configurationMark begins the extensions of a stored entry that has one of our configurations.
+	// configurationMark begins the Extensions of a stored entry that carries a jraft configuration.
 	configurationMark = "jraft/configuration\x00"
 
-	// logRestore is the type of the entries that carry a backup. To skip them would make members
-	// differ, so it is a type that hashicorp/raft refuses to apply.
+	// logRestore is the type of the entries that carry a backup. Skipping them would make members diverge, so it is a
+	// type that hashicorp/raft refuses to apply.
 	logRestore LogType = 128
 )
 
-// packCommand returns the command for an entry. A plain one is its own data, so that callers of
-// [Raft.Node] need no encoding.
+// packCommand encodes l as a jraft command. A plain command is just its data, so that callers of [Raft.Node] need no
+// encoding.
 func packCommand(l *Log) []byte {
 	if l.Type == LogCommand && len(l.Extensions) == 0 &&
 		!bytes.HasPrefix(l.Data, []byte(commandMark)) {
@@ -37,8 +38,8 @@ func packCommand(l *Log) []byte {
 	return slices.Concat(head, l.Extensions, l.Data)
 }
 
-// newLog returns a command with a copy of the entry's data: stores and state machines may keep it,
-// and some change it.
+// newLog returns a Log of type LogCommand with a copy of e's data. Stores and state machines may retain the data, and
+// some modify it.
 func newLog(e *jraft.Entry) *Log {
 	l := &Log{Index: uint64(e.Index), Term: uint64(e.Term), AppendedAt: e.Time}
 	l.Data = append(l.Data, e.Data...)
@@ -59,8 +60,9 @@ func unpackCommand(e *jraft.Entry) *Log {
 	return l
 }
 
-// configurationLog returns the stored form of the entry with c. Leaders also append configurations
-// that change no server, for instance to open their term: these are no-ops for hashicorp/raft.
+// configurationLog returns the stored form of entry e, which changes the configuration from before to c. Leaders also
+// append configurations that change no server, for instance at the start of their term. These are stored as no-ops
+// for hashicorp/raft.
 func configurationLog(e *jraft.Entry, c, before jraft.Configuration) *Log {
 	l := newLog(e)
 	l.Type, l.Data, l.Extensions = LogNoop, nil, append([]byte(configurationMark), e.Data...)
@@ -70,7 +72,7 @@ func configurationLog(e *jraft.Entry, c, before jraft.Configuration) *Log {
 	return l
 }
 
-// ourEntry translates a stored entry, whichever library has written it.
+// ourEntry converts a stored entry to a jraft entry, whichever library wrote it.
 func ourEntry(l *Log) (jraft.Entry, error) {
 	e := jraft.Entry{Term: jraft.Term(l.Term), Index: jraft.Index(l.Index), Time: l.AppendedAt}
 	switch ours, marked := bytes.CutPrefix(l.Extensions, []byte(configurationMark)); {

@@ -61,8 +61,8 @@ type futureFunc func() error
 
 func (f futureFunc) Error() error { return f() }
 
-// theirError returns the error value of hashicorp/raft for an error of the member, if there is one.
-// Programs retry after [ErrNotLeader], so that is only for calls that have had no effect.
+// theirError converts an error of the member to the matching error value of hashicorp/raft, if there is one. Programs
+// retry after [ErrNotLeader], so it is returned only for calls that had no effect.
 func (r *Raft) theirError(err error) error {
 	if err == nil {
 		return nil

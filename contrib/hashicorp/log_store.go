@@ -15,13 +15,13 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// logStore is a [logmanager.Store] on the program's stores. After each single call of theirs, both
-// libraries can start from them.
+// logStore implements [logmanager.Store] on the program's LogStore and StableStore. After every single call to those
+// stores, either library can start from them.
 type logStore struct {
 	logs      LogStore
 	stable    StableStore
-	snapshot  func() jraft.SnapshotMeta // the newest one
-	appending func(last *Log) error     // nil: nothing to do before StoreLogs
+	snapshot  func() jraft.SnapshotMeta // returns the newest snapshot
+	appending func(last *Log) error     // if not nil, is called before each StoreLogs
 	appended  func(logs []*Log, begun time.Time)
 	log       *slog.Logger
 
@@ -29,16 +29,16 @@ type logStore struct {
 	use             atomic.Int32 // unwritten, written or sealed
 
 	stored      storedEntries
-	deleting    sync.RWMutex  // a Read must not see entries from before and after a truncation
-	base        atomic.Uint64 // the entry before the first one
-	lastRestore atomic.Uint64 // the newest entry of type logRestore
+	deleting    sync.RWMutex  // keeps a Read from mixing entries from before and after a truncation
+	base        atomic.Uint64 // the index before the log's first entry
+	lastRestore atomic.Uint64 // the index of the newest entry of type logRestore
 
 	// Only Load and Write use these.
 	preloaded      *logmanager.Stored
 	hard           jraft.HardState
-	configurations []jraft.Configuration // that may come into force again, oldest first; not empty
-	obsolete       bool                  // none of the stored entries belongs to the log
-	restoring      bool                  // the log was last reported to have entries of a restore
+	configurations []jraft.Configuration // all that a truncation could bring back into effect, oldest first; never empty
+	obsolete       bool                  // the LogStore has only stale entries, which the next write deletes
+	restoring      bool                  // the last warning said that the log has entries of a restore
 	failure        error
 }
 
@@ -50,11 +50,12 @@ const (
 
 var errSealed = errors.New("this member restarts to bootstrap its group")
 
-// seal refuses writes until the next Load, unless there has been one. A node applies nothing before
-// its term is stored, so one with an empty, sealed store can be replaced without a trace.
+// seal makes the store reject writes until the next Load. It returns false if a write has already happened. A node
+// applies nothing before it has stored its term, so a node whose store is empty and sealed can be replaced without
+// side effects.
 func (s *logStore) seal() bool { return s.use.CompareAndSwap(unwritten, sealed) }
 
-// Load returns what preload has read.
+// Load returns the result of preload if there is one, and otherwise reads the log.
 func (s *logStore) Load(jraft.GroupID) (logmanager.Stored, error) {
 	if stored := s.preloaded; stored != nil {
 		s.preloaded = nil
@@ -83,7 +84,7 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	if stored, err = s.scan(snapshot.Last); err != nil {
 		return stored, err
 	}
-	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // only a snapshot was put here
+	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // the stores were seeded with only a snapshot
 		stored.HardState.Term, stored.HardState.Vote = stored.Last.Term, ""
 	}
 	s.base.Store(uint64(stored.Base.Index))
@@ -100,8 +101,8 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	return stored, nil
 }
 
-// scan finds the entries that belong to the log, from the last one backward. When hashicorp/raft
-// installs a snapshot, it may leave older entries: before a gap, or of a deposed leader.
+// scan finds the entries that belong to the log, from the last entry backward. When hashicorp/raft installs a
+// snapshot, it may leave stale entries behind, either before a gap or from a deposed leader.
 func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 	empty := logmanager.Stored{Base: snapshot, Last: snapshot}
 	last, err := s.logs.LastIndex()
@@ -133,10 +134,10 @@ func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 	return found, nil
 }
 
-// scanTrailing extends the log to entries that the snapshot covers. They only spare followers an
-// install, so the first one that is unreadable or of another term ends them. Entries of the
-// snapshot's own term are certainly its history (§5.3, Log Matching). Older ones may never have
-// been committed, if hashicorp/raft has installed an earlier snapshot over them.
+// scanTrailing extends the log backward to entries that the snapshot covers. These entries only spare followers a
+// snapshot installation, so the scan stops at the first one that is unreadable or from another term. Entries of the
+// snapshot's own term are certainly part of its history (§5.3, Log Matching). Older entries may never have been
+// committed, if hashicorp/raft installed an earlier snapshot over them.
 func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	e, err := s.entry(found.Base.Index)
 	if err != nil || e.ID() != found.Base {
@@ -154,7 +155,7 @@ func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	}
 }
 
-// prepend adds an entry to runs that are ordered newest first.
+// prepend adds e to found.Runs, which are ordered newest first during the scan.
 func (s *logStore) prepend(found *logmanager.Stored, e *jraft.Entry) {
 	if e.Kind == jraft.EntryRestore {
 		s.lastRestore.CompareAndSwap(0, uint64(e.Index))
@@ -172,7 +173,7 @@ func (s *logStore) entry(i jraft.Index) (jraft.Entry, error) {
 		return jraft.Entry{}, fmt.Errorf("read entry %d: %w", i, err)
 	}
 	e, err := ourEntry(&l)
-	if e.Kind == jraft.EntryCommand && len(e.Data) > s.maxCommandBytes { // it could not be sent
+	if e.Kind == jraft.EntryCommand && len(e.Data) > s.maxCommandBytes { // the entry would be too large to replicate
 		err = fmt.Errorf("%w: entry %d has %d bytes: raise Options.MaxCommandBytes on all members",
 			jraft.ErrTooLarge, i, len(e.Data))
 	}
@@ -216,7 +217,7 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 		return errSealed
 	}
 	for len(batch) > 0 && s.failure == nil {
-		n := 1 // writes that only append share the sync of the one before them
+		n := 1 // merge the following append-only writes, so that they share one sync
 		for n < len(batch) && batch[n].HardState == nil && batch[n].Reset.Index == 0 &&
 			batch[n].Truncate == 0 {
 			n++
@@ -235,7 +236,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 	return s.failure
 }
 
-// reportWayBack logs when entries of a restore have come into the log, and when they are gone.
+// reportWayBack logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft, and
+// when they have been compacted.
 func (s *logStore) reportWayBack() {
 	was := s.restoring
 	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
@@ -246,7 +248,7 @@ func (s *logStore) reportWayBack() {
 	}
 }
 
-// prepare carries out the parts of a write that come before its entries.
+// prepare stores the hard state of w, and executes its reset or truncation.
 func (s *logStore) prepare(w *logmanager.Write) error {
 	if w.HardState != nil {
 		if err := saveHardState(s.stable, s.hard, *w.HardState); err != nil {
@@ -258,7 +260,7 @@ func (s *logStore) prepare(w *logmanager.Write) error {
 	if w.Reset.Index > 0 || s.obsolete {
 		snapshot := s.snapshot()
 		if snapshot.Last != w.Reset && w.Reset.Index > 0 {
-			snapshot.Configuration = jraft.Configuration{} // unknown, so the next one is stored in full
+			snapshot.Configuration = jraft.Configuration{} // unknown, so the next configuration is stored as a LogConfiguration
 		}
 		s.obsolete, s.configurations = false, []jraft.Configuration{snapshot.Configuration}
 		base := max(w.Reset.Index, jraft.Index(s.base.Load()))
@@ -332,7 +334,7 @@ func explainSealed(err error) error {
 		"remove this member, empty its stores, and add it again", err)
 }
 
-// theirLog returns the stored form of the next entry.
+// theirLog converts the next entry to be appended to its stored form.
 func (s *logStore) theirLog(e *jraft.Entry) (l *Log, err error) {
 	switch e.Kind {
 	case jraft.EntryCommand:

@@ -15,8 +15,8 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// machine is the program's [FSM] as an [fsm.StateMachine]. It keeps three rules of hashicorp/raft
-// that a member does not have:
+// machine adapts the program's [FSM] to [fsm.StateMachine]. It enforces three guarantees of hashicorp/raft that a
+// jraft member does not give:
 //
 //   - An entry is in the LogStore before it is applied.
 //   - A snapshot is restored before the member relies on it. So the state can be ahead of the
@@ -29,37 +29,39 @@ type machine struct {
 	logs      *logStore
 	snapshots *snapshotStore
 	log       *slog.Logger
-	outside   func() bool   // the newest configuration does not have this server
-	halt      chan struct{} // closed once the node is ending
+	outside   func() bool   // reports whether this server is missing from the newest configuration
+	halt      chan struct{} // closed when the node begins to shut down
 
-	changed atomic.Bool   // since the start
-	parked  atomic.Bool   // the applier waits until this server is added again
-	ahead   atomic.Uint64 // the last entry that got into the state without the member
-	current atomic.Uint64 // the last entry that the FSM has got, or is about to
-	leads   atomic.Uint64 // the term that this member leads; 0: none
-	led     atomic.Uint64 // the last term that it has led
+	changed atomic.Bool   // the state has changed since the start
+	parked  atomic.Bool   // applying is paused until this removed server is added again
+	ahead   atomic.Uint64 // the last index that entered the state by a restore or replay, bypassing the member
+	current atomic.Uint64 // the last index that the FSM has been given, or is about to be given
+	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
+	led     atomic.Uint64 // the last term in which this member led
 
-	mu      sync.Mutex // held during calls of the FSM, and for the following
+	mu      sync.Mutex // held during calls of the FSM; also guards the next three fields
 	applied jraft.Index
-	failed  *storedSnapshot // its Restore has failed, so the state is unknown
+	failed  *storedSnapshot // a snapshot whose Restore failed, which leaves the state unknown; usually nil
 	trial   trial
 
 	// Only the member's applier uses these.
-	restored bool // the next configuration is that of a snapshot
+	restored bool // the next call of OnConfiguration is for a restored snapshot
 	members  jraft.Configuration
-	removed  bool // by a change that was applied
+	removed  bool // an applied configuration change has removed this server
 }
 
-// abandon ends a call of an ending member, which can't wait any longer and must not return as if it
-// had applied something. The member recovers the panic, and has no use for another cause.
+// abandon aborts a blocked state machine call during shutdown. It panics, because returning would look as if the
+// entry had been applied. The member recovers the panic, and is stopping anyway.
 func abandon() { panic(ErrRaftShutdown) }
 
-// removedPause is the time between two looks of a removed server at the configuration.
+// removedPause is how often a removed server checks whether it has been added again.
 const removedPause = 50 * time.Millisecond
 
-// awaitTurn returns when a committed entry may be applied.
+// awaitTurn blocks until the committed entry id may be applied: it is in the LogStore, and this server is not
+// removed.
 func (m *machine) awaitTurn(id jraft.LogID) {
-	// It waits until it is added again. But callers wait for the entries of a term that it has led.
+	// A removed server waits until it is added again. The exception is entries of a term that it led, because callers
+	// are waiting for their results.
 	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
 		m.parked.Store(true)
 		select {
@@ -74,7 +76,7 @@ func (m *machine) awaitTurn(id jraft.LogID) {
 	}
 }
 
-// has reports whether the state has an entry already.
+// has reports whether the state already includes entry i, so that the entry must be skipped.
 func (m *machine) has(i jraft.Index) bool { return uint64(i) <= m.ahead.Load() }
 
 func (m *machine) Apply(e jraft.Entry) any {
@@ -88,7 +90,7 @@ func (m *machine) Apply(e jraft.Entry) any {
 	return nil
 }
 
-// admit notes that an entry is applied, and returns it if the FSM is to get it.
+// admit records that e is being applied. It returns the Log to pass to the FSM, or nil if the FSM must not see e.
 func (m *machine) admit(e *jraft.Entry) *Log {
 	m.changed.Store(true)
 	m.current.Store(uint64(e.Index))
@@ -104,7 +106,7 @@ func (m *machine) admit(e *jraft.Entry) *Log {
 	return nil
 }
 
-// OnConfiguration passes on the configurations that are stored as [LogConfiguration].
+// OnConfiguration passes c to the FSM if c is stored as a [LogConfiguration], and the FSM accepts configurations.
 func (m *machine) OnConfiguration(c jraft.Configuration) {
 	changed := !m.restored && !sameServers(m.members, c)
 	_, was := m.members.Peer(m.snapshots.owner.Peer)
@@ -167,8 +169,8 @@ type saver struct {
 	begun time.Time
 }
 
-// Save hands Persist the very sink of the program's store, whose type it may know, and closes that
-// before the state is released.
+// Save passes the unwrapped sink of the program's store to Persist, which may depend on its concrete type. It closes
+// the sink before the FSMSnapshot is released.
 func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
 	defer metrics.since(s.begun, "snapshot", "takeSnapshot")
 	w, begun := to.(*snapshotWriter), time.Now()
@@ -179,7 +181,7 @@ func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
 	return w.close()
 }
 
-// forNode returns the machine with the optional interfaces that its FSM calls for.
+// forNode returns m as a state machine for the node. The result is an fsm.BatchApplier if the FSM is a BatchingFSM.
 func (m *machine) forNode() fsm.StateMachine {
 	if batcher, ok := m.fsm.(BatchingFSM); ok {
 		return batchMachine{m, batcher}

@@ -13,8 +13,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// The state machine gets what its own SnapshotStore returns from Open, because it may know the type
-// of that reader. Only the trial of a backup is an exception.
+// The FSM is restored from the reader that its own SnapshotStore returns from Open, because it may depend on that
+// reader's concrete type. The only exception is the trial restore of a backup.
 
 // storedSnapshot names a snapshot in the program's store.
 type storedSnapshot struct {
@@ -49,7 +49,7 @@ func (m *machine) restoreByID(id string) error {
 	return m.restoreContent(content)
 }
 
-// restoreStored needs the lock.
+// restoreStored restores the FSM from s, and records a failure in m.failed. The caller holds m.mu.
 func (m *machine) restoreStored(s storedSnapshot) error {
 	m.changed.Store(true)
 	m.failed = &s
@@ -63,7 +63,7 @@ func (m *machine) restoreStored(s storedSnapshot) error {
 	return nil
 }
 
-// install restores a snapshot of another member, unless the log was faster.
+// install restores a snapshot received from another member, unless the state has already reached that index.
 func (m *machine) install(s storedSnapshot) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,8 +73,8 @@ func (m *machine) install(s storedSnapshot) error {
 	return m.restoreStored(s)
 }
 
-// lockSound takes the lock once the state is known. After a failed install the leader usually sends
-// the snapshot again, but the next leader may send entries instead.
+// lockSound locks m.mu once the FSM's state is known. Until then it retries the restore that failed. After a failed
+// installation the leader usually resends the snapshot, but a new leader may send entries instead.
 func (m *machine) lockSound() {
 	for !m.tryLockSound() {
 		select {
@@ -88,14 +88,15 @@ func (m *machine) lockSound() {
 func (m *machine) tryLockSound() (sound bool) {
 	m.mu.Lock()
 	defer func() {
-		if !sound { // also after a panic
+		if !sound { // also unlocks after a panic
 			m.mu.Unlock()
 		}
 	}()
 	return m.failed == nil || m.restoreStored(*m.failed) == nil
 }
 
-// Restore has work to do for a backup, and for the way back from its trial.
+// Restore restores a backup, or returns to the previous state after the trial restore of a backup. Other snapshots
+// have already been restored, and are skipped.
 func (m *machine) Restore(r fsm.SnapshotReader) error {
 	m.restored = true
 	last := r.Meta().Last
@@ -106,7 +107,7 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	if err := m.replaceState(r); err != nil {
 		return err
 	}
-	m.lockSound() // the group has accepted the backup, so this member tries until it has it, too
+	m.lockSound() // the group has accepted the backup, so retry until this member has restored it too
 	defer m.mu.Unlock()
 	return nil
 }
@@ -123,7 +124,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 		return nil
 	case isOwn:
 		return m.endTrial(own)
-	case meta.Last.Index < m.snapshots.lastTaken(): // a trial begins with a snapshot, one entry later
+	case meta.Last.Index < m.snapshots.lastTaken(): // a trial: it begins with a snapshot that is one entry later than the backup
 		return m.beginTrial(meta, r)
 	}
 	w, err := m.snapshots.fill(meta, r)
@@ -133,19 +134,19 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	if err != nil {
 		return fmt.Errorf("put it into the SnapshotStore: %w", err)
 	}
-	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index}) // it notes a failure
+	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index}) // a failure is recorded in m.failed, and retried by lockSound
 	return nil
 }
 
-// trial is a backup that one member tries before the group gets it. It must not become a snapshot:
-// a crash would make it the state of this member. So the state machine gets it as a plain stream.
+// trial is a backup that one member restores as a test, before the group gets it. It must not be stored as a
+// snapshot, because after a crash it would become this member's state. So the FSM reads it as a plain stream.
 type trial struct {
 	backup io.Reader
 	stable StableStore
-	read   bool // the state machine has begun to read it
+	read   bool // the FSM has begun to read the backup
 }
 
-// Read first notes that the state can't be trusted at the next start.
+// Read reads the backup. The first call durably records that the FSM's state can't be trusted at the next start.
 func (t *trial) Read(p []byte) (int, error) {
 	if !t.read {
 		if err := t.stable.SetUint64([]byte(keyTrial), 1); err != nil {
@@ -156,8 +157,9 @@ func (t *trial) Read(p []byte) (int, error) {
 	return t.backup.Read(p)
 }
 
-// beginTrial returns why a backup is refused. The store alone judges it if the state machine takes
-// no plain stream, or if the store has no copy to which the state could return.
+// beginTrial tests a backup, and returns an error if it is rejected. Normally the FSM restores it. If the FSM does
+// not accept a plain stream, or the store has no copy to which the state could return, the backup is only written to
+// the SnapshotStore as a test.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 	m.trial = trial{backup: backup, stable: m.snapshots.stable}
 	live := m.snapshots.live.Load()
@@ -168,7 +170,7 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 		}
 	}
 	w, err := m.snapshots.fill(meta, backup)
-	if err == nil && live { // such a store only puts it aside
+	if err == nil && live { // closing is safe, because a live store only sets the snapshot aside
 		return w.close()
 	} else if err == nil {
 		w.Abort()
@@ -187,8 +189,8 @@ func (m *machine) endTrial(own snapshotReader) error {
 	return m.snapshots.stable.SetUint64([]byte(keyTrial), 0)
 }
 
-// start brings the state machine to the newest snapshot, unless it keeps its state itself. It
-// reports whether the member has ended during a trial.
+// start restores the FSM from the newest snapshot, unless the FSM keeps its state itself. It reports whether the
+// previous run ended during a trial restore.
 func (m *machine) start(keepsState bool) (interrupted bool, err error) {
 	last, indexErr := m.logs.logs.LastIndex()
 	trying, trialErr := optional(m.snapshots.stable.GetUint64([]byte(keyTrial)))

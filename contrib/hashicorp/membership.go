@@ -35,7 +35,7 @@ func (r *Raft) AddVoter(
 	})
 }
 
-// AddNonvoter adds a server without a vote. Of a known server it only changes the address.
+// AddNonvoter adds a server without a vote. If the server already exists, only its address changes.
 func (r *Raft) AddNonvoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -48,8 +48,8 @@ func (r *Raft) AddNonvoter(
 	})
 }
 
-// RemoveServer removes a server, if there is one. That takes a majority of the present voters, and
-// of those that stay. A leader that removes itself shuts down if Config.ShutdownOnRemove is set.
+// RemoveServer removes a server, if it exists. That needs a majority of the current voters, and a majority of the
+// remaining voters. A leader that removes itself shuts down if Config.ShutdownOnRemove is set.
 func (r *Raft) RemoveServer(id ServerID, prevIndex uint64, timeout time.Duration) IndexFuture {
 	return r.change(prevIndex, timeout, func(c *changer) error {
 		return c.make(node.Remove(jraft.PeerID(id)))
@@ -79,14 +79,14 @@ func (r *Raft) AddPeer(ServerAddress) Future { return finished(ErrUnsupportedPro
 // Deprecated: Use [Raft.RemoveServer].
 func (r *Raft) RemovePeer(ServerAddress) Future { return finished(ErrUnsupportedProtocol) }
 
-// edit makes the changes of a call.
+// edit performs the membership changes for one call such as AddVoter.
 type edit func(*changer) error
 
-// changer makes changes one after the other, while this member leads.
+// changer performs membership changes one after the other, while this member leads.
 type changer struct {
 	raft    *Raft
 	ctx     context.Context
-	members jraft.Configuration // after the last change
+	members jraft.Configuration // the configuration after the last change
 	ifIndex jraft.Index
 }
 
@@ -98,7 +98,7 @@ func (c *changer) makeUntil(ctx context.Context, parts ...node.Change) error {
 		if err == nil {
 			c.members, c.ifIndex = members, members.Index
 		}
-		if !errors.Is(err, jraft.ErrChangeInProgress) || ctx.Err() != nil { // of an earlier leader
+		if !errors.Is(err, jraft.ErrChangeInProgress) || ctx.Err() != nil { // retry while an earlier leader's change is in progress
 			return err
 		}
 	}
@@ -138,7 +138,7 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
 		return 0, r.theirError(err)
 	}
 	c := changes.members
-	// The status lags a little, and the caller expects to find the change there.
+	// Wait until the status, which lags slightly, shows the change. The caller expects to see it there.
 	for ; ctx.Err() == nil; pause(ctx) {
 		now := n.Status()
 		if now.Configuration.Index >= c.Index && (c.IsVoter(s.ID) || now.Role != node.Leader) {

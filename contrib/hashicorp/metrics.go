@@ -12,15 +12,15 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// emitter is the global sink of one of the two packages named go-metrics. Its methods add "raft" to
-// the front of a name.
+// emitter writes to the global sink of armon/go-metrics or hashicorp/go-metrics. Its methods prefix each metric name
+// with "raft".
 type emitter struct {
 	incrCounter, addSample, setGauge func(name []string, value float32)
 	measureSince                     func(name []string, start time.Time)
 }
 
-// metrics is the sink that hashicorp/raft would use in this build: 1.8 uses that of hashicorp, and
-// 1.7 that of armon unless the build tag hashicorpmetrics is set.
+// metrics is the sink that hashicorp/raft would use in this build. Version 1.8 uses hashicorp/go-metrics. Version 1.7
+// uses armon/go-metrics, unless the build tag hashicorpmetrics is set.
 var metrics = func() emitter {
 	if hashicorpMetrics || restoreCommittedLogs(new(Config)).IsValid() {
 		return emitter{
@@ -45,14 +45,14 @@ func milliseconds(d time.Duration) float32 { return float32(d.Milliseconds()) }
 type roleMetrics struct {
 	state  RaftState
 	term   jraft.Term
-	leader bool // one was known
+	leader bool // a leader was known
 }
 
 func (m *roleMetrics) note(state RaftState, s *node.Status) {
 	was := *m
 	*m = roleMetrics{state, s.Term, s.Leader.ID != ""}
 	if state == Leader && was.state != Candidate && was.term != s.Term {
-		metrics.count("state", "candidate") // the election was over before it could be seen
+		metrics.count("state", "candidate") // the election ended before an event showed the candidate state
 	}
 	switch {
 	case state == was.state && (state != Leader || was.term == s.Term):
@@ -71,10 +71,10 @@ func (m *roleMetrics) note(state RaftState, s *node.Status) {
 	}
 }
 
-// logAgeInterval is the time between two reads of the oldest entry.
+// logAgeInterval is how often the leader reads its oldest entry, for the metric oldestLogAge.
 const logAgeInterval = 10 * time.Second
 
-// runMetrics emits what no event causes.
+// runMetrics emits the periodic metrics, which no event triggers.
 func (r *Raft) runMetrics() {
 	var logAgeAt time.Time
 	for {
@@ -84,7 +84,7 @@ func (r *Raft) runMetrics() {
 			return
 		}
 		s := r.Node().Status()
-		if r.stateOf(&s) == Candidate { // each round counts
+		if r.stateOf(&s) == Candidate { // hashicorp/raft counts each election round
 			metrics.count("state", "candidate")
 		}
 		if s.Role != node.Leader {

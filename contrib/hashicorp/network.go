@@ -27,7 +27,7 @@ import (
 // [errors.ErrUnsupported]. [Raft] calls only AppendEntries, and only that of a wrapper.
 type NetworkTransport struct {
 	unsupportedCalls
-	// TimeoutScale has no effect, because snapshots travel in chunks that each have their own time.
+	// TimeoutScale has no effect, because snapshots are sent in chunks that each have their own timeout.
 	TimeoutScale int
 
 	config   NetworkTransportConfig
@@ -40,8 +40,8 @@ type NetworkTransport struct {
 	grpc *grpctransport.Transport // nil before NewRaft
 }
 
-// NewNetworkTransportWithConfig returns a transport on config.Stream. Timeout bounds dialing. There
-// is no pool to size, and the transport logs to the logger of its [Raft] unless it has its own.
+// NewNetworkTransportWithConfig returns a transport on config.Stream. config.Timeout bounds dialing, and
+// config.MaxPool has no effect. Without config.Logger, the transport uses the logger of its [Raft].
 func NewNetworkTransportWithConfig(config *NetworkTransportConfig) *NetworkTransport {
 	return &NetworkTransport{
 		TimeoutScale: DefaultTimeoutScale, config: *config,
@@ -76,15 +76,15 @@ func (t *NetworkTransport) LocalAddr() ServerAddress {
 	return ServerAddress(t.config.Stream.Addr().String())
 }
 
-// Consumer is for types that embed the transport to see what a follower receives. It yields an
-// [AppendEntriesRequest] with Term, Entries and LeaderCommitIndex when entries have been stored,
-// and one without entries every Config.CommitTimeout. To drop or change them has no effect.
+// Consumer lets types that embed the transport observe what a follower receives. It yields an [AppendEntriesRequest]
+// with Term, Entries and LeaderCommitIndex when entries have been stored, and a request without entries every
+// Config.CommitTimeout. Dropping or changing these requests has no effect.
 func (t *NetworkTransport) Consumer() <-chan RPC { return t.received }
 
 // CloseStreams closes all connections, for instance to use new certificates. Members reconnect.
 func (t *NetworkTransport) CloseStreams() {
 	for c := range t.conns.Range {
-		_ = c.(*trackedConn).Close() // it may be broken already
+		_ = c.(*trackedConn).Close() // the connection may already be broken
 	}
 }
 
@@ -114,7 +114,7 @@ func (t *NetworkTransport) Close() error {
 	return nil
 }
 
-// hasNetwork is the transport, or a type that embeds it.
+// hasNetwork is implemented by NetworkTransport, and by any type that embeds it.
 type hasNetwork interface{ network() *NetworkTransport }
 
 func (t *NetworkTransport) network() *NetworkTransport { return t }
@@ -141,7 +141,8 @@ func (t *NetworkTransport) listen(maxBytes int, log *slog.Logger) (namingTranspo
 	return namingTransport{t.grpc, t}, err
 }
 
-// namingTransport notes who is expected at each address, because a dialer is not told.
+// namingTransport records which server is expected at each address. The dialer gets only the address, but the
+// ServerAddressProvider needs the server's id.
 type namingTransport struct {
 	*grpctransport.Transport
 	network *NetworkTransport
@@ -167,7 +168,8 @@ func (t namingTransport) KeepConnected(group jraft.GroupID, peers []jraft.Peer) 
 	t.Transport.KeepConnected(group, peers)
 }
 
-// resolve asks the [ServerAddressProvider]. If that does not know, the configuration counts.
+// resolve returns the address from the [ServerAddressProvider], and falls back to addr, the address in the
+// configuration.
 func (t *NetworkTransport) resolve(addr string) ServerAddress {
 	if id, ok := t.ids.Load(addr); ok {
 		if provided, err := t.config.ServerAddressProvider.ServerAddr(id.(ServerID)); err == nil {
@@ -177,7 +179,8 @@ func (t *NetworkTransport) resolve(addr string) ServerAddress {
 	return serverAddress(addr)
 }
 
-// dial returns when ctx ends, although a stream layer can't be interrupted.
+// dial connects through the stream layer. That can't be interrupted, so dial uses a goroutine to return as soon as
+// ctx ends.
 func (t *NetworkTransport) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conns, errs := make(chan net.Conn), make(chan error, 1)
 	go func() {
@@ -189,7 +192,7 @@ func (t *NetworkTransport) dial(ctx context.Context, addr string) (net.Conn, err
 		select {
 		case conns <- c:
 		case <-ctx.Done():
-			_ = c.Close() // it was never used
+			_ = c.Close() // the caller has given up, so the connection is unused
 		}
 	}()
 	select {
@@ -227,7 +230,7 @@ type trackingListener struct {
 	transport *NetworkTransport
 }
 
-// Accept outlasts errors: a stream layer may return that of one client's TLS handshake.
+// Accept retries after errors, because a stream layer may return the error of a single client's TLS handshake.
 func (l trackingListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -245,7 +248,8 @@ func (l trackingListener) Accept() (net.Conn, error) {
 	}
 }
 
-// unsupportedCalls completes a [Transport] that does not speak the protocol of hashicorp/raft.
+// unsupportedCalls supplies the remaining methods of [Transport] for a type that does not speak the protocol of
+// hashicorp/raft.
 type unsupportedCalls struct{}
 
 var errTheirProtocol = fmt.Errorf("raft: %w: this transport does not speak the protocol of "+

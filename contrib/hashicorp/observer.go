@@ -31,9 +31,9 @@ type Observer struct {
 	observed, dropped atomic.Uint64
 }
 
-// NewObserver returns an observer for all that filter accepts, or for everything if that is nil.
-// While the channel is full, observations are dropped unless blocking is set. A blocked observer
-// delays the other observers, [Raft.LeaderCh] and Config.NotifyCh, but not the member.
+// NewObserver returns an observer for the observations that filter accepts, or for all of them if filter is nil.
+// While the channel is full, observations are dropped unless blocking is set. A blocked observer delays the other
+// observers, [Raft.LeaderCh] and Config.NotifyCh, but not the member.
 func NewObserver(channel chan Observation, blocking bool, filter FilterFn) *Observer {
 	return &Observer{to: channel, waits: blocking, wants: filter}
 }
@@ -41,7 +41,7 @@ func NewObserver(channel chan Observation, blocking bool, filter FilterFn) *Obse
 // GetNumObserved returns how many observations were sent.
 func (o *Observer) GetNumObserved() uint64 { return o.observed.Load() }
 
-// GetNumDropped returns how many observations found the channel full.
+// GetNumDropped returns how many observations were dropped because the channel was full.
 func (o *Observer) GetNumDropped() uint64 { return o.dropped.Load() }
 
 func (o *Observer) send(r *Raft, data any) {
@@ -56,7 +56,8 @@ func (o *Observer) send(r *Raft, data any) {
 	}
 }
 
-// offer sends a value if there is room. Otherwise it may wait, until stop is closed.
+// offer sends value to a channel, and reports whether it did. If the channel is full and wait is true, it blocks
+// until it can send or stop is closed.
 func offer[T any](to chan<- T, value T, wait bool, stop <-chan struct{}) bool {
 	select {
 	case to <- value:
@@ -78,13 +79,13 @@ type observers struct {
 	started atomic.Pointer[time.Time]
 	wake    chan struct{}
 
-	mu     sync.Mutex // held while sending, so that a channel may be closed after its deregistration
+	mu     sync.Mutex // held while sending, so that a channel can be closed once its observer is deregistered
 	told   map[*Observer]view
 	newest view
 }
 
-// RegisterObserver adds an observer. A member may have a leader before NewRaft has returned, so one
-// that is added within Config.HeartbeatTimeout of the start is also told what it has missed.
+// RegisterObserver adds an observer. A member may have a leader before NewRaft has returned, so an observer that is
+// added within Config.HeartbeatTimeout of the start also receives the observations that it missed.
 func (r *Raft) RegisterObserver(o *Observer) {
 	all := &r.observers
 	all.mu.Lock()
@@ -108,17 +109,17 @@ func (r *Raft) DeregisterObserver(o *Observer) {
 	delete(r.observers.told, o)
 }
 
-// LeaderCh receives true when this member begins to lead, and false when it ends. It holds only the
-// newest value, so a slow reader may get the same one twice.
+// LeaderCh receives true when this member becomes the leader, and false when it stops leading. It buffers only the
+// newest value, so a slow reader may get the same value twice.
 func (r *Raft) LeaderCh() <-chan bool { return r.leaderCh }
 
-// view is what observers are told about.
+// view is the part of a member's status whose changes are reported to observers.
 type view struct {
 	state  RaftState
 	leader LeaderObservation
-	leads  jraft.Term                   // 0: this member does not lead
-	peers  []Server                     // of a leader
-	silent []FailedHeartbeatObservation // those of them that don't answer
+	leads  jraft.Term                   // the term in which this member leads, or 0
+	peers  []Server                     // the other servers, if this member leads
+	silent []FailedHeartbeatObservation // the peers that don't answer heartbeats
 }
 
 func (r *Raft) viewOf(s node.Status) view {
@@ -142,7 +143,8 @@ func (v *view) has(id ServerID) bool {
 	return slices.ContainsFunc(v.peers, func(p Server) bool { return p.ID == id })
 }
 
-// since returns the observations that lead to v. Silent peers are reported again each time.
+// since returns the observations that describe the change from old to v. Unresponsive peers are reported again each
+// time.
 func (v *view) since(old view) (news []any) {
 	if v.state != old.state {
 		news = append(news, v.state)
@@ -172,12 +174,12 @@ func (v *view) since(old view) (news []any) {
 	return news
 }
 
-// runObservers reports what has changed: after each event of the node, and from time to time.
+// runObservers reports changes to the observers, after each event of the node and periodically.
 func (r *Raft) runObservers() {
 	r.workers.Go(func() {
 		var roles roleMetrics
 		metrics.count("state", "follower")
-		for ; r.life.Err() == nil; pause(r.life) { // the node may be replaced
+		for ; r.life.Err() == nil; pause(r.life) { // subscribe again, because BootstrapCluster may replace the node
 			for e := range r.Node().Events(r.life) {
 				r.noteLeadership(&e.Status)
 				roles.note(r.stateOf(&e.Status), &e.Status)

@@ -22,25 +22,25 @@ import (
 const (
 	group                  = "default"
 	defaultMaxCommandBytes = 64 << 20
-	messageOverhead        = 2 << 20 // a message has room for a command, or for a snapshot's chunk
+	messageOverhead        = 2 << 20 // added to MaxCommandBytes, so that a message fits any command or snapshot chunk
 )
 
-// Options are the settings that [Config] has no field for. Use the same on all members.
+// Options are the settings that [Config] has no field for. Use the same values on all members.
 type Options struct {
 	// Cluster names the cluster. Members refuse to talk to those of another one.
 	Cluster string
-	// MaxCommandBytes is the size of the largest command, also of those that are in the log already.
-	// Default 64 MiB.
+	// MaxCommandBytes is the size of the largest command, including commands that are already in the log. The default
+	// is 64 MiB.
 	MaxCommandBytes int
 }
 
 // Raft is a running member, with the methods of the type of the same name in hashicorp/raft. They
 // may be called concurrently.
 //
-// If the member fails, because its state machine panics or a store returns an error, the process
-// ends with a panic: programs of hashicorp/raft have no other way to learn of it.
+// If the member fails, because its state machine panics or a store returns an error, the process ends with a panic.
+// Programs written for hashicorp/raft have no other way to learn of the failure.
 type Raft struct {
-	// RestoreCommittedLogs is the setting of that name, which hashicorp/raft has since 1.8.
+	// RestoreCommittedLogs reflects Config.RestoreCommittedLogs, which exists since hashicorp/raft 1.8.
 	RestoreCommittedLogs bool
 
 	options   Options
@@ -48,16 +48,16 @@ type Raft struct {
 	machine   *machine
 	logs      *logStore
 	snapshots *snapshotStore
-	carrier   Transport // the program's
+	carrier   Transport // the transport that the program passed to NewRaft
 	transport transport.Transport
-	tunnel    *tunnel    // nil: there is none
-	tap       chan<- RPC // to a wrapper of the NetworkTransport; nil: there is none
+	tunnel    *tunnel    // nil if messages go directly through a NetworkTransport
+	tap       chan<- RPC // feeds a type that overrides NetworkTransport.Consumer, or is nil
 
 	mu      sync.Mutex // held while the node is replaced, tuned or stopped
 	node    atomic.Pointer[node.Node]
 	config  atomic.Pointer[Config]
 	pauses  pauses
-	stretch int // of the timeout, see watchPauses
+	stretch int // the current factor for the election timeout; see watchPauses
 
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}
@@ -65,7 +65,7 @@ type Raft struct {
 	leaderCh  chan bool
 	ledUntil  atomic.Pointer[time.Time]
 
-	life    context.Context // ends with Shutdown
+	life    context.Context // canceled by Shutdown
 	end     context.CancelFunc
 	workers sync.WaitGroup
 	stopped Future // nil before Shutdown
@@ -166,9 +166,9 @@ func (r *Raft) connect() error {
 	return nil
 }
 
-// otherAddress returns this member at the address of its transport, if the configuration has
-// another one. With hashicorp/raft nobody dials a leader, so that one may never have worked. A
-// member tries both with peers that don't answer.
+// otherAddress returns this member with its transport's address, if the configuration has a different address for it.
+// In hashicorp/raft no server dials the leader, so the configured address may never have worked. The member tries
+// both addresses with peers that don't answer.
 func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	self := jraft.Peer{ID: jraft.PeerID(r.config.Load().LocalID), Addr: r.transport.Addr()}
 	listed, ok := members.Peer(self.ID)
@@ -180,7 +180,7 @@ func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	return []jraft.Peer{self}
 }
 
-// startNode starts a member on the stores. Interrupted says that the last one ended during a trial.
+// startNode starts a member on the stores. interrupted is true if the previous run ended during a trial restore.
 func (r *Raft) startNode(interrupted bool) error {
 	members, err := r.logs.preload()
 	if err == nil && r.RestoreCommittedLogs {
@@ -226,15 +226,15 @@ func (r *Raft) crashOn(fault error) {
 	}
 }
 
-// Node returns the member underneath. Its Apply works on followers and takes the same commands,
-// its Read is linearizable, and admin.Handler serves it to browsers and raftctl. It refuses what
-// hashicorp/raft could not read afterwards: sessions, and changes of several voters at once.
+// Node returns the underlying member. Its Apply accepts the same commands, also on followers. Its Read is
+// linearizable, and admin.Handler serves it to browsers and raftctl. It rejects what hashicorp/raft could not read
+// afterwards: sessions, and changes of several voters at once.
 //
 // [Raft.BootstrapCluster] replaces the node of a member without data, so call Node after that.
 func (r *Raft) Node() *node.Node { return r.node.Load() }
 
-// BootstrapCluster founds a group on a member without data. On any other the error is
-// [ErrCantBootstrap]. It is enough to call it on one voter; all that do must give the same servers.
+// BootstrapCluster bootstraps a group on a member without data. On any other member it fails with [ErrCantBootstrap].
+// It is enough to call it on one voter. If several voters call it, they must pass the same servers.
 func (r *Raft) BootstrapCluster(configuration Configuration) Future {
 	return finished(r.bootstrap(configuration))
 }
@@ -252,7 +252,7 @@ func (r *Raft) bootstrap(c Configuration) error {
 		return err
 	case s.Term > 0 || s.Last > 0:
 		return ErrCantBootstrap
-	case !r.logs.seal(): // a leader has been faster
+	case !r.logs.seal(): // a leader has already contacted this member
 		return ErrCantBootstrap
 	}
 	err := r.Node().Stop(context.Background())
@@ -273,20 +273,20 @@ func (r *Raft) Shutdown() Future {
 	}
 	r.end()
 	n := r.Node()
-	_ = n.Stop(r.life) // with a context that has ended, it only begins to stop
+	_ = n.Stop(r.life) // r.life is canceled, so Stop only initiates the shutdown
 	close(r.machine.halt)
 	released := async(func() error { return errors.Join(n.Stop(context.Background()), r.release()) })
 	r.stopped = futureFunc(sync.OnceValue(func() error {
 		err := released.Error()
 		if c, ok := r.carrier.(WithClose); ok {
-			_ = c.Close() // the program may have done so
+			_ = c.Close() // the program may have closed it already
 		}
 		return err
 	}))
 	return r.stopped
 }
 
-// release ends all that runs beside the node.
+// release waits for the background workers, and closes the tunnel and the snapshot store.
 func (r *Raft) release() (err error) {
 	r.workers.Wait()
 	if r.tunnel != nil {
@@ -295,7 +295,7 @@ func (r *Raft) release() (err error) {
 	return errors.Join(err, r.snapshots.Close())
 }
 
-// outside reports whether the member runs, and its newest configuration does not have it.
+// outside reports whether the member has started, and is missing from its newest configuration.
 func (r *Raft) outside() bool {
 	if r.Node() == nil {
 		return false
@@ -305,7 +305,7 @@ func (r *Raft) outside() bool {
 	return !listed
 }
 
-// noteAppended reports entries that the LogStore has taken.
+// noteAppended emits the metrics for entries that the LogStore has stored, and passes them to showReceived.
 func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	if logs[0].Term == r.machine.leads.Load() {
 		metrics.since(begun, "leader", "dispatchLog")
@@ -316,7 +316,7 @@ func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	r.showReceived(logs)
 }
 
-// pause is the wait between two looks at what changes within milliseconds, and has no event.
+// pause waits briefly, between two polls of a condition that changes within milliseconds and has no event.
 func pause(ctx context.Context) {
 	select {
 	case <-time.After(2 * time.Millisecond):

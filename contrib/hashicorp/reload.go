@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// tuning translates timeouts and retention. HeartbeatTimeout is for how long a follower tolerates a
-// silent leader. Snapshots are left to runSnapshots.
+// tuning converts the timeouts and the log retention of c. HeartbeatTimeout is how long a follower tolerates a silent
+// leader. Automatic snapshots are disabled, because runSnapshots takes them.
 func tuning(c *Config) node.Tuning {
 	timeout := max(c.HeartbeatTimeout, 10*time.Millisecond)
 	return node.Tuning{
@@ -33,7 +33,7 @@ func (r *Raft) ReloadableConfig() ReloadableConfig {
 	}
 }
 
-// ReloadConfig replaces all of these settings. They are in force when it returns nil.
+// ReloadConfig replaces all settings of [ReloadableConfig]. They are in effect when it returns nil.
 func (r *Raft) ReloadConfig(rc ReloadableConfig) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,23 +12,22 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// Snapshot takes a snapshot and compacts the log. The error is [ErrNothingNewToSnapshot] if the
-// state machine has been given nothing since the start. A server that was removed may
-// refuse, until it is added again.
+// Snapshot takes a snapshot and compacts the log. It fails with [ErrNothingNewToSnapshot] if nothing has been applied
+// or restored since the start. It may fail on a server that was removed, until that server is added again.
 func (r *Raft) Snapshot() SnapshotFuture {
 	f := &snapshotFuture{store: r.snapshots.store}
 	f.Future = async(func() error {
 		if r.life.Err() == nil && !r.machine.changed.Load() {
 			return ErrNothingNewToSnapshot
 		}
-		r.snapshots.setOutdated(true) // programs change their state outside the log, too
+		r.snapshots.setOutdated(true) // force a snapshot, because programs also change their state outside the log
 		defer r.snapshots.setOutdated(false)
 		meta, err := r.takeSnapshot()
 		for err == nil && !r.compacted(meta.Last.Index) && r.life.Err() == nil {
 			pause(r.life)
 		}
 		switch f.id = r.snapshots.currentID(); {
-		case errors.Is(err, ErrNothingNewToSnapshot): // of the state machine
+		case errors.Is(err, ErrNothingNewToSnapshot): // the FSM returned this error, so unwrap it
 			return ErrNothingNewToSnapshot
 		case err != nil && r.life.Err() != nil:
 			return ErrRaftShutdown
@@ -40,7 +39,8 @@ func (r *Raft) Snapshot() SnapshotFuture {
 
 var errParked = fmt.Errorf("raft: no snapshot: %w; its log is kept", jraft.ErrRemoved)
 
-// takeSnapshot does not wait for the applier of a removed server, which may never go on.
+// takeSnapshot takes a snapshot. It gives up if the server has been removed and has paused applying, which may never
+// resume.
 func (r *Raft) takeSnapshot() (jraft.SnapshotMeta, error) {
 	ctx, cancel := context.WithCancelCause(r.life)
 	defer cancel(nil)
@@ -61,7 +61,8 @@ func (r *Raft) takeSnapshot() (jraft.SnapshotMeta, error) {
 	return meta, err
 }
 
-// compacted reports whether the member has dealt with a snapshot, and the store has followed.
+// compacted reports whether the member has processed the snapshot at this index, and the LogStore has executed the
+// resulting compaction.
 func (r *Raft) compacted(snapshot jraft.Index) bool {
 	s := r.Node().Status()
 	return s.Snapshot.Last.Index >= snapshot && r.logs.base.Load()+1 >= uint64(s.First)
@@ -70,7 +71,7 @@ func (r *Raft) compacted(snapshot jraft.Index) bool {
 // runSnapshots takes snapshots by the rules of [Config], and after a restore.
 func (r *Raft) runSnapshots() {
 	interval := r.config.Load().SnapshotInterval
-	vary := func() <-chan time.Time { // so that members don't take theirs together
+	vary := func() <-chan time.Time { // add jitter, so that members don't take snapshots at the same time
 		return time.After(max(interval, interval+rand.N(interval)))
 	}
 	due, tick := vary(), time.Tick(100*time.Millisecond)
@@ -96,7 +97,8 @@ func (r *Raft) runSnapshots() {
 	}
 }
 
-// dropRestore removes the entries of a restore from the log, which reopens the way back.
+// dropRestore compacts the entries of a restore out of the log, so that the member can switch back to hashicorp/raft
+// again.
 func (r *Raft) dropRestore() {
 	last, n := r.logs.lastRestore.Load(), r.Node()
 	if last <= r.logs.base.Load() || uint64(n.Status().Applied) < last {
@@ -104,12 +106,12 @@ func (r *Raft) dropRestore() {
 	}
 	if uint64(r.snapshots.current().Last.Index) < last {
 		if _, err := n.Snapshot(r.life); err != nil {
-			return // the restore is not complete, or the node has logged why
+			return // the restore is not complete yet, or the node has logged the error
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	usual, none := n.Tuning(), n.Tuning()
 	none.Snapshot.TrailingEntries = -1
-	_, _ = n.Tune(none), n.Tune(usual) // they fail only if the member has ended
+	_, _ = n.Tune(none), n.Tune(usual) // Tune fails only if the member has stopped
 }

@@ -21,12 +21,12 @@ import (
 var errOnlyStream = fmt.Errorf("%w: snapshots of hashicorp/raft have neither files nor sessions",
 	errors.ErrUnsupported)
 
-// snapshotStore is a [snapshot.Store] on the program's [SnapshotStore]. It shows only the newest
-// snapshot: the program's store decides how many it keeps, and verifies them.
+// snapshotStore implements [snapshot.Store] on the program's [SnapshotStore]. It exposes only the newest snapshot.
+// The program's store decides how many snapshots it keeps, and verifies them.
 //
-// A store need not keep copies. A live one belongs to a state machine that is durable by itself:
-// List and Open give the state as it is now, which is ahead of the newest snapshot. It puts a
-// received snapshot aside under the id of its sink, and has it for good only after FSM.Restore.
+// A SnapshotStore need not keep copies of the state. A "live" store belongs to a state machine that is durable by
+// itself: its List and Open return the current state, which is ahead of the newest snapshot. It sets a received
+// snapshot aside under the id of its sink, and makes it permanent only in FSM.Restore.
 type snapshotStore struct {
 	store       SnapshotStore
 	stable      StableStore
@@ -34,19 +34,19 @@ type snapshotStore struct {
 	owner       snapshot.Options
 	transfers   transfers
 	state       *machine
-	lastRestore *atomic.Uint64 // see [logStore]
-	live        atomic.Bool    // the store is known to be a live one
+	lastRestore *atomic.Uint64 // points to logStore.lastRestore
+	live        atomic.Bool    // the store is known to serve the current state instead of copies
 
 	mu       sync.Mutex
 	newest   jraft.SnapshotMeta
 	newestID string
-	outdated bool        // the next snapshot is wanted even if nothing was applied since the newest
-	taken    jraft.Index // the end of the last one that this member has begun to take
-	partial  jraft.LogID // that of a sink which was not closed; some stores list it all the same
+	outdated bool        // take the next snapshot even if nothing has been applied since newest
+	taken    jraft.Index // the last index of the latest snapshot that this member began to take
+	partial  jraft.LogID // a snapshot whose sink has not been closed, which some stores list anyway
 }
 
-// snapshotNote is what [SnapshotMeta] has no place for. It is kept in the [StableStore]. A snapshot
-// without its note is read as hashicorp/raft reads it, which is safe.
+// snapshotNote is the metadata of a snapshot that [SnapshotMeta] has no fields for. It is kept in the [StableStore].
+// A snapshot without a note is read as hashicorp/raft would read it, which is safe.
 type snapshotNote struct {
 	Term          jraft.Term  `json:"term"`
 	Index         jraft.Index `json:"index"`
@@ -66,7 +66,7 @@ func lastOf(m *SnapshotMeta) jraft.LogID {
 	return jraft.LogID{Term: jraft.Term(m.Term), Index: jraft.Index(m.Index)}
 }
 
-// ourMeta translates the description of a snapshot, and adds what its note says.
+// ourMeta converts a snapshot's metadata to jraft's, and adds the fields from its snapshotNote, if rawNotes has one.
 func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err error) {
 	if m.Version != SnapshotVersionMax {
 		return meta, fmt.Errorf("%w: it has version %d; take a snapshot with hashicorp/raft 1.x first",
@@ -78,10 +78,10 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 		return meta, err
 	}
 	var notes []snapshotNote
-	_ = json.Unmarshal(rawNotes, &notes) // there may be none
+	_ = json.Unmarshal(rawNotes, &notes) // there may be no notes
 	for _, n := range notes {
 		c, err := jraft.DecodeConfiguration(jraft.Index(index), n.Configuration)
-		recovered := index == 1 // by RecoverCluster, whose snapshot may end with the same entry
+		recovered := index == 1 // RecoverCluster wrote this snapshot, which may have the same last entry as a note
 		if err == nil && !recovered && n.Term == meta.Last.Term && n.Index == meta.Last.Index &&
 			sameServers(c, meta.Configuration) {
 			meta.Time, meta.Configuration = n.Time, c
@@ -90,8 +90,8 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 	return meta, nil
 }
 
-// load restores the newest usable snapshot. An older one does only if the log, which ends with
-// lastIndex, makes up for it: this member must not forget what it has acknowledged.
+// load restores the newest usable snapshot. It falls back to an older snapshot only if the log, which ends at
+// lastIndex, reaches the newest one, because this member must not forget what it has acknowledged.
 func (s *snapshotStore) load(lastIndex uint64, restore func(id string) error) error {
 	all, listErr := s.store.List()
 	notes, err := optional(s.stable.Get([]byte(keySnapshots)))
@@ -163,8 +163,8 @@ func (s *snapshotStore) All() []jraft.SnapshotMeta {
 	return nil
 }
 
-// open returns the state of a snapshot, or a later one if the store has only that. It goes by the
-// last entry, because stores may rename their snapshots.
+// open returns the content of snapshot want, or a later state if the store has only that. It finds the snapshot by
+// its last entry, because stores may change a snapshot's id.
 func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadCloser, error) {
 	all, err := s.store.List()
 	if err != nil || len(all) == 0 {
@@ -181,10 +181,11 @@ func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadClo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A later state may lie between the parts of a restore, of which it would have none.
+	// A later state may be at an index between the entries of a restore, and the receiver would then miss the earlier
+	// entries.
 	amidRestore := m.Index > uint64(want.Last.Index) && s.lastRestore.Load() > uint64(want.Last.Index)
 	if m.Index < uint64(want.State) || lastOf(m) == s.partial || amidRestore {
-		_ = content.Close() // it was not read
+		_ = content.Close() // a read-only stream loses nothing if Close fails
 		return nil, nil, fmt.Errorf("%w: %v; the store has %v", snapshot.ErrGone, want.Last, lastOf(m))
 	}
 	return m, content, nil
@@ -194,7 +195,7 @@ func (s *snapshotStore) Open(last jraft.LogID) (snapshot.Reader, error) {
 	switch meta := s.current(); {
 	case meta.Last != last:
 		return nil, fmt.Errorf("%w: %v", snapshot.ErrGone, last)
-	case last.Index != s.lastTaken(): // the state machine has it already: see [machine]
+	case last.Index != s.lastTaken(): // the FSM has already restored this snapshot; see [machine]
 		return snapshotReader{io.NopCloser(io.MultiReader()), meta}, nil
 	default:
 		_, content, err := s.open(meta)
@@ -230,7 +231,7 @@ func (s *snapshotStore) Create(meta jraft.SnapshotMeta) (snapshot.Writer, error)
 	return w, nil
 }
 
-// fill returns a writer that has the content, and is still open.
+// fill creates a snapshot and copies content into it. The returned writer is still open.
 func (s *snapshotStore) fill(meta jraft.SnapshotMeta, content io.Reader) (*snapshotWriter, error) {
 	w, err := s.create(meta)
 	if err == nil {
@@ -242,7 +243,7 @@ func (s *snapshotStore) fill(meta jraft.SnapshotMeta, content io.Reader) (*snaps
 }
 
 func (s *snapshotStore) create(meta jraft.SnapshotMeta) (*snapshotWriter, error) {
-	// The note comes first, because a state machine may publish the snapshot by closing the sink.
+	// Store the note first, because an FSM may publish the snapshot by closing the sink itself.
 	notes, err := json.Marshal([]snapshotNote{noteOf(s.current()), noteOf(meta)})
 	if err == nil {
 		err = s.stable.Set([]byte(keySnapshots), notes)
@@ -292,7 +293,7 @@ func (w *snapshotWriter) Commit() (jraft.SnapshotMeta, error) {
 	}
 	s, id := w.store, w.sink.ID()
 	if all, err := s.store.List(); err == nil && len(all) > 0 {
-		w.meta.Bytes = all[0].Size // only for reports: a transfer asks again
+		w.meta.Bytes = all[0].Size // used only for reporting; a transfer gets the size from Open
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -305,7 +306,7 @@ func (w *snapshotWriter) Commit() (jraft.SnapshotMeta, error) {
 func (w *snapshotWriter) Abort() {
 	if !w.closed {
 		w.closed = true
-		_ = w.sink.Cancel() // what it leaves is not a snapshot
+		_ = w.sink.Cancel() // the sink was not closed, so any leftover is not a valid snapshot
 	}
 }
 

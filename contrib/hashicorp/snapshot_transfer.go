@@ -17,9 +17,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// A SnapshotStore can only read and write a snapshot from its start, and two readings need not have
-// the same bytes. So the source keeps one stream open for each transfer, and the follower asks for
-// one chunk after the other. It may ask for the last one again.
+// A SnapshotStore can only read and write a snapshot sequentially, and two reads of a snapshot need not return the
+// same bytes. So the source keeps one stream open for each transfer, and the follower requests the chunks in order.
+// It may request the most recent chunk again.
 
 const (
 	chunkBytes   = 1 << 20
@@ -27,22 +27,23 @@ const (
 	transferIdle = time.Minute
 )
 
-// chunkRequest is encoded field by field, little endian.
+// chunkRequest is a follower's request for the next chunk of a snapshot. It is encoded field by field, in little
+// endian.
 type chunkRequest struct {
-	Transfer uint64 // random
+	Transfer uint64 // a random id for the transfer
 	Last     jraft.LogID
 	Offset   int64
 }
 
-// chunkHead begins a reply. The data follows, and then the checksum of both. An empty reply says
-// that the source does not have the snapshot, or no longer has the transfer.
+// chunkHead is the header of a reply. It is followed by the data, and then the checksum of both. An empty reply means
+// that the source does not have the snapshot, or has dropped the transfer.
 //
-// If the store has given a later state than was asked for, its [SnapshotMeta] comes before the
-// first data, as JSON, and Offset is minus the length of that. Followers that don't know this form
-// refuse it, and they could not have had a snapshot from such a store.
+// If the store returned a later state than was requested, its [SnapshotMeta] precedes the data of the first chunk as
+// JSON, and Offset is the negated length of that JSON. Followers that don't know this form reject it. They could
+// never install a snapshot from such a store anyway.
 type chunkHead struct {
 	Offset, Total int64
-	Time          uint64 // of the snapshot's last entry
+	Time          uint64 // the time of the snapshot's last entry
 }
 
 // transfer is a snapshot that is being sent.
@@ -52,7 +53,7 @@ type transfer struct {
 	mu      sync.Mutex
 	closed  bool
 	content io.ReadCloser // nil before the first chunk and after the last
-	head    chunkHead     // of reply
+	head    chunkHead     // the header of reply
 	next    int64
 	reply   []byte
 }
@@ -62,7 +63,7 @@ type transfers struct {
 	byID map[uint64]*transfer
 }
 
-// get returns a transfer, which may be new; nil: there are too many.
+// get returns the transfer with this id, and creates it if necessary. It returns nil if there are too many transfers.
 func (ts *transfers) get(id uint64) *transfer {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -110,7 +111,7 @@ func (t *transfer) close() {
 
 func (t *transfer) release() {
 	if t.content != nil {
-		_ = t.content.Close() // it was only read
+		_ = t.content.Close() // a read-only stream loses nothing if Close fails
 		t.content = nil
 	}
 }
@@ -130,13 +131,13 @@ func (s *snapshotStore) Serve(_ time.Duration, request, into []byte) ([]byte, er
 			"last", r.Last.String(), "error", err)
 		s.setOutdated(true)
 	}
-	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes { // a single chunk can be read again
+	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes { // a one-chunk snapshot needs no state: a retry reopens it
 		s.transfers.close(r.Transfer)
 	}
 	return append(into[:0], reply...), nil
 }
 
-// serve returns the reply to a request; nil: the follower has to begin again.
+// serve returns the reply to a request, or nil if the follower must restart the transfer.
 func (t *transfer) serve(s *snapshotStore, r chunkRequest) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,13 +154,13 @@ func (t *transfer) serve(s *snapshotStore, r chunkRequest) ([]byte, error) {
 		}
 		t.content, t.head = content, chunkHead{Total: meta.Size, Time: jraft.EncodeTime(newest.Time)}
 		if meta.Index > uint64(r.Last.Index) {
-			later, _ = json.Marshal(meta) // fails only for other types
+			later, _ = json.Marshal(meta) // encoding this type can't fail
 		}
 	case t.content == nil:
 		return nil, nil
 	}
 	t.head.Offset, t.reply = t.next-int64(len(later)), nil
-	b, _ := binary.Append(nil, binary.LittleEndian, t.head) // fails only for other types
+	b, _ := binary.Append(nil, binary.LittleEndian, t.head) // encoding this type can't fail
 	b = append(b, later...)
 	at, n := len(b), int(min(chunkBytes, max(t.head.Total-t.next, 0)))
 	b = slices.Grow(b, n+4)[:at+n]
@@ -213,7 +214,7 @@ func (in *installation) NextRequest() ([]byte, bool) {
 	}
 	in.asked = true
 	request := chunkRequest{in.transfer, in.meta.Last, in.Bytes()}
-	b, _ := binary.Append(nil, binary.LittleEndian, request) // fails only for other types
+	b, _ := binary.Append(nil, binary.LittleEndian, request) // encoding this type can't fail
 	return b, true
 }
 
@@ -254,7 +255,8 @@ func (in *installation) Err() error   { return in.err }
 func (in *installation) Bytes() int64 { return in.received.Load() }
 func (in *installation) Done() bool   { return in.done }
 
-// takeLater turns to the later state that the source sends.
+// takeLater switches the installation to the later state that the source sends instead of the requested snapshot.
+// description is its SnapshotMeta as JSON.
 func (in *installation) takeLater(description []byte) error {
 	var m SnapshotMeta
 	if json.Unmarshal(description, &m) != nil || m.Index <= uint64(in.meta.Last.Index) ||
@@ -271,8 +273,8 @@ func (in *installation) takeLater(description []byte) error {
 	return err
 }
 
-// Commit also restores the snapshot. Until then a live store would lose it in a crash, so the
-// member must neither acknowledge it nor drop its log.
+// Commit restores the FSM from the snapshot, and then publishes the snapshot. Before the restore, a live store (see
+// snapshotStore) would lose the snapshot in a crash, so the member must neither acknowledge it nor drop its log.
 func (in *installation) Commit() (jraft.SnapshotMeta, error) {
 	err := in.writer.close()
 	if err == nil {

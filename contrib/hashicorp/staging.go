@@ -13,14 +13,14 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// Programs may add a voter before it runs. A vote for a server that is down would cost the group
-// one of the failures that it tolerates, or its quorum. So the server is added as [Staging], which
-// has no vote, and whoever leads when it has caught up promotes it.
+// Programs may add a voter before it is running. Giving a vote to a server that is down would reduce the group's
+// fault tolerance, or cost it its quorum. So such a server is added as [Staging], which has no vote, and the leader
+// promotes it once it has caught up.
 
 // stagingPriority marks a learner as [Staging].
 const stagingPriority = math.MaxInt32
 
-// joinPatience is the least time without progress after which a new voter becomes [Staging].
+// joinPatience is the minimum time without progress after which a new voter is added as [Staging] instead.
 const joinPatience = time.Second
 
 var errStalled = errors.New("the new voter does not catch up")
@@ -30,7 +30,8 @@ func isStaging(c *jraft.Configuration, id jraft.PeerID) bool {
 	return p.Priority == stagingPriority
 }
 
-// addVoter gives a server that is not a voter its vote, now or later.
+// addVoter makes p a voter once it has caught up. If p makes no progress, it is marked as Staging, to be promoted
+// later.
 func (c *changer) addVoter(p jraft.Peer) error {
 	vote := []node.Change{node.Add(p)}
 	wish := node.AddLearner(jraft.Peer{ID: p.ID, Addr: p.Addr, Priority: stagingPriority})
@@ -55,8 +56,8 @@ func (c *changer) addVoter(p jraft.Peer) error {
 	return err
 }
 
-// awaitStall reports whether a server without a vote stops catching up before ctx ends. It may be
-// down, or its FSM may not return from Restore until the call that adds it has.
+// awaitStall reports whether a nonvoter stops catching up before ctx ends. The server may be down, or its FSM may
+// block in Restore until the call that adds the server has returned.
 func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
 	var last node.PeerStatus
 	for tick, advanced := time.Tick(joinPatience/10), time.Now(); ; {
@@ -96,12 +97,12 @@ func (r *Raft) promoteStaging() {
 		}
 		_ = r.change(uint64(s.Configuration.Index), 0, func(c *changer) error {
 			return c.make(promotion(&c.members, p.ID)...)
-		}).Error() // the next look tries again
+		}).Error() // after an error, runStaging tries again
 		return
 	}
 }
 
-// runStaging is the leader's look for servers to promote.
+// runStaging periodically calls promoteStaging.
 func (r *Raft) runStaging() {
 	for tick := time.Tick(100 * time.Millisecond); ; {
 		select {

@@ -8,28 +8,28 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// A member sends and answers heartbeats in the goroutine that also checks its timeouts. If that
-// gets no processor for a timeout, a leader has asked nobody, finds that nobody has answered, and
-// steps down. hashicorp/raft has a goroutine for each follower, and looks at the clock less often.
-// Its programs set timeouts of 50 ms, and expect them to hold on a busy machine.
+// A member sends and answers heartbeats in the same goroutine that checks its timeouts. If that goroutine gets no CPU
+// for a whole timeout, a leader has sent no heartbeats, sees no replies, and steps down. hashicorp/raft has a
+// goroutine for each follower, and checks the clock less often. Programs written for it set timeouts of 50 ms, and
+// expect them to work on a busy machine.
 //
-// Short pauses come before long ones. So a process that is late for its own timers stretches the
+// Long scheduling pauses are usually preceded by short ones. So a process whose own timers fire late lengthens its
 // timeout for a while.
 
 const (
-	// maxStretch bounds how much later a dead machine is noticed.
+	// maxStretch is the largest factor for the timeout. It bounds how much later a dead machine is noticed.
 	maxStretch = 3
-	// pauseMargin is how much longer than a recent pause the next one may be.
+	// pauseMargin is how many times longer than a recent pause the next pause is assumed to be.
 	pauseMargin = 8
-	// stretchTime is how long a pause counts. Pauses recur with garbage collections and snapshots,
-	// which may be that far apart.
+	// stretchTime is how long the timeout stays lengthened after a pause. Pauses recur with garbage collections and
+	// snapshots, which may be that far apart.
 	stretchTime = time.Minute
 )
 
-// pauses remembers until when each stretch of the timeout is needed.
+// pauses records, for each factor of the timeout, until when that factor is needed.
 type pauses struct{ until [maxStretch + 1]time.Time }
 
-// note takes how late a timer was, and returns the factor for the timeout.
+// note records how late a timer fired, and returns the factor for the timeout.
 func (p *pauses) note(now time.Time, late, timeout time.Duration) int {
 	p.until[min(1+int(pauseMargin*max(late, 0)/timeout), maxStretch)] = now.Add(stretchTime)
 	stretch := maxStretch
@@ -39,7 +39,7 @@ func (p *pauses) note(now time.Time, late, timeout time.Duration) int {
 	return stretch
 }
 
-// watchPauses keeps the timeout in step with the pauses of this process.
+// watchPauses measures the scheduling pauses of this process, and adapts the election timeout to them.
 func (r *Raft) watchPauses() {
 	for {
 		interval := r.heartbeats(1)
@@ -60,16 +60,16 @@ func (r *Raft) notePause(late time.Duration) {
 	was := r.stretched(conf)
 	r.stretch = r.pauses.note(time.Now(), late, tuning(conf).ElectionTimeout)
 	needed := r.stretched(conf)
-	// What the program has set with Node().Tune stays.
+	// Don't override settings that the program has changed with Node().Tune.
 	if was.Snapshot = t.Snapshot; t != was || t.ElectionTimeout == needed.ElectionTimeout {
 		return
 	}
 	t.ElectionTimeout, t.SuspicionTimeout = needed.ElectionTimeout, needed.SuspicionTimeout
 	r.log.Debug("raft: the timeout follows the pauses of this process", "timeout", t.ElectionTimeout)
-	_ = r.Node().Tune(t) // it fails only if the member has ended
+	_ = r.Node().Tune(t) // Tune fails only if the member has stopped
 }
 
-// stretched is [tuning] with the timeout that is needed now. It needs the lock.
+// stretched is like [tuning], but multiplies the timeout by r.stretch. The caller holds r.mu.
 func (r *Raft) stretched(c *Config) node.Tuning {
 	t := tuning(c)
 	t.ElectionTimeout *= time.Duration(r.stretch)

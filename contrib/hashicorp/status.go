@@ -26,7 +26,7 @@ func (r *Raft) stateOf(s *node.Status) RaftState {
 	return Follower
 }
 
-// LeaderWithID returns the leader. Both are empty if none is known.
+// LeaderWithID returns the address and the id of the leader. Both are empty if no leader is known.
 func (r *Raft) LeaderWithID() (ServerAddress, ServerID) {
 	leader := r.leaderOf(new(r.Node().Status()))
 	return leader.LeaderAddr, leader.LeaderID
@@ -50,7 +50,7 @@ func (r *Raft) Leader() ServerAddress {
 func (r *Raft) LastContact() time.Time { return r.lastContact(new(r.Node().Status())) }
 
 func (r *Raft) lastContact(s *node.Status) time.Time {
-	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the event is on its way
+	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the member just stepped down, and noteLeadership has not run yet
 		return time.Now()
 	}
 	if led := r.ledUntil.Load(); led != nil && led.After(s.LeaderContact) {
@@ -59,13 +59,13 @@ func (r *Raft) lastContact(s *node.Status) time.Time {
 	return s.LeaderContact
 }
 
-// lastStored returns the newest entry in the program's stores.
+// lastStored returns the index of the newest entry in the program's LogStore or SnapshotStore.
 func (r *Raft) lastStored() jraft.Index {
 	return max(r.logs.stored.lastIndex(), r.snapshots.current().Last.Index)
 }
 
-// storedStatus is the status without entries that are still on their way to the LogStore, and with
-// all that the state machine has got, also without the member.
+// storedStatus returns the status with its indexes adjusted to what the program can observe. They exclude entries
+// that are not in the LogStore yet, and include everything that the FSM has been given, even by a restore or replay.
 func (r *Raft) storedStatus() node.Status {
 	s, ahead := r.Node().Status(), jraft.Index(r.machine.ahead.Load())
 	current := jraft.Index(r.machine.current.Load())
@@ -81,7 +81,7 @@ func (r *Raft) CurrentTerm() uint64 { return uint64(r.Node().Status().Term) }
 // LastIndex returns the index of the newest entry, in the log or in a snapshot.
 func (r *Raft) LastIndex() uint64 { return uint64(r.storedStatus().Last) }
 
-// CommitIndex returns the index of the newest entry known to be committed, and is stored.
+// CommitIndex returns the index of the newest entry that is stored, and known to be committed.
 func (r *Raft) CommitIndex() uint64 { return uint64(r.storedStatus().Commit) }
 
 // AppliedIndex returns the index of the newest entry that has been applied.

@@ -10,14 +10,14 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// storedEntries knows which entries the LogStore has. A member may be ahead of its store, but
-// programs expect to find there whatever they are given, or are told is committed.
+// storedEntries tracks which entries the LogStore has. A member may be ahead of its store, but programs expect the
+// store to contain every entry that is applied or reported as committed.
 type storedEntries struct {
 	mu      sync.Mutex
 	base    jraft.Index // a snapshot covers the entries up to here
 	last    jraft.Index
 	runs    []logmanager.Run
-	changed chan struct{} // nil: nobody waits
+	changed chan struct{} // closed at the next change; nil if no goroutine is waiting
 }
 
 func (s *storedEntries) update(change func()) {
@@ -65,7 +65,8 @@ func (s *storedEntries) lastIndex() jraft.Index {
 	return s.last
 }
 
-// has compares the term, too: the store may still have the entry of a deposed leader there.
+// has reports whether the entry id is stored or compacted. It compares the term too, because the store may still have
+// a deposed leader's entry at that index.
 func (s *storedEntries) has(id jraft.LogID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +78,7 @@ func (s *storedEntries) has(id jraft.LogID) bool {
 	return id.Index <= s.base
 }
 
-// await asks ok after each change. It reports false if halt is closed first.
+// await blocks until ok returns true, and calls ok again after each change. It returns false if halt is closed first.
 func (s *storedEntries) await(halt <-chan struct{}, ok func() bool) bool {
 	for !ok() {
 		s.mu.Lock()

@@ -8,10 +8,11 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// Some programs override Consumer of their NetworkTransport, and take from the passing calls how
-// far the leader is. Their checks of freshness would always pass if no call came by.
+// Some programs override Consumer of their NetworkTransport, and learn the leader's progress from the AppendEntries
+// calls that pass through. Without such calls, their checks for stale reads would always pass.
 
-// startTap feeds such a wrapper, and discards what comes out of it.
+// startTap starts to feed synthetic AppendEntries calls to a type that overrides Consumer, and discards the calls
+// that it passes on.
 func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	r.tap = in
 	r.workers.Go(func() {
@@ -35,7 +36,7 @@ func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	})
 }
 
-// showReceived passes the call in which a follower would have got the entries through the wrapper.
+// showReceived sends r.tap the AppendEntries call in which a follower of hashicorp/raft would have received entries.
 func (r *Raft) showReceived(entries []*Log) {
 	if r.tap == nil || r.Node() == nil {
 		return

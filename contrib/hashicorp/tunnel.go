@@ -14,9 +14,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// tunnel is a [transport.Transport] inside the AppendEntries calls of any [Transport]. Each entry
-// of a call is one encoded message, or the only entry is a request. Its reply comes back in the
-// Addr of the response's header. The calls have term 0, so hashicorp/raft rejects them.
+// tunnel implements [transport.Transport] on top of the AppendEntries calls of any [Transport]. A call carries either
+// one encoded message per entry, or a single request. The reply to a request is returned in the Addr field of the
+// response's header. The calls have term 0, so hashicorp/raft rejects them.
 type tunnel struct {
 	transport.Registry
 	carrier  Transport
@@ -26,19 +26,21 @@ type tunnel struct {
 	serving  sync.WaitGroup
 
 	mu    sync.Mutex
-	lanes map[route]*lane // that have a goroutine
+	lanes map[route]*lane // the lanes that have a running goroutine
 }
 
-// What a call carries, in its PrevLogTerm.
+// These values in PrevLogTerm mark an AppendEntries call as tunneled, and say what it carries.
 const (
 	tunnelMessages = 0x6a72616674_01
 	tunnelRequest  = 0x6a72616674_02
 )
 
-// tunnelCallBytes limits a call with several messages, for carriers that limit theirs.
+// tunnelCallBytes limits the size of a call with several messages, because the program's transport may have a size
+// limit.
 const tunnelCallBytes = 1 << 20
 
-// tunnelErrors are the failures of a request, by the LastLog of its response. Only append.
+// tunnelErrors lists the errors of a request. A response carries the index into this list in LastLog, so only ever
+// append to it.
 var tunnelErrors = [...]error{
 	transport.ErrUnreachable, transport.ErrServe, transport.ErrNoMember, transport.ErrNoServer,
 	jraft.ErrBusy, jraft.ErrWrongCluster, jraft.ErrTooLarge, jraft.ErrCorrupt,
@@ -52,7 +54,7 @@ type route struct {
 	bulk bool
 }
 
-// lane has the messages that wait for a route.
+// lane is the queue of messages for one route.
 type lane struct {
 	queue []*Log
 	bytes int
@@ -85,10 +87,10 @@ func (t *tunnel) listen() {
 func (t *tunnel) Addr() string         { return peerAddr(t.carrier.LocalAddr()) }
 func (t *tunnel) MaxMessageBytes() int { return t.maxBytes }
 
-// CheckAddr accepts every address: only the carrier knows what they mean.
+// CheckAddr accepts every address, because only the program's transport knows what addresses mean.
 func (*tunnel) CheckAddr(string) error { return nil }
 
-// Close leaves the carrier open. Calls that are on their way end with its timeout.
+// Close leaves the program's transport open. Calls in flight end with that transport's timeout.
 func (t *tunnel) Close() error {
 	t.end()
 	t.Registry.Close()
@@ -117,7 +119,7 @@ func (t *tunnel) Send(addr string, msgs []jraft.Message) {
 
 func (t *tunnel) drain(to route) {
 	for batch := t.take(to); batch != nil; batch = t.take(to) {
-		_, _ = t.carry(to, tunnelMessages, batch) // Raft repeats what is lost
+		_, _ = t.carry(to, tunnelMessages, batch) // Raft resends lost messages
 	}
 }
 

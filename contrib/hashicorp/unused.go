@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// unusedSettings names the settings that ask for another timing or batching than members have.
-// They can't be errors: [DefaultConfig] has one, and [NewTCPTransport] asks for another.
+// unusedSettings returns the names of the settings that request a timing or batching that jraft does not implement.
+// They can't be treated as errors, because [DefaultConfig] sets one of them, and [NewTCPTransport] requires another.
 func unusedSettings(c *Config, trans Transport) (names []string) {
 	note := func(name string, unused bool) {
 		if unused {

@@ -11,7 +11,7 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// Keys of the [StableStore]. The first three are those of hashicorp/raft.
+// These are the keys in the [StableStore]. The first three are shared with hashicorp/raft.
 const (
 	keyTerm      = "CurrentTerm"
 	keyVoteTerm  = "LastVoteTerm"
@@ -22,15 +22,18 @@ const (
 	keyTrial     = "jraft/trial"
 )
 
-// hashicorp/raft stores the address of its candidate, and we store the id. Each takes the other's
-// for a stranger, and so refuses every candidate in that term.
+// theirCandidate is the placeholder for a vote that hashicorp/raft stored. That library stores the candidate's
+// address, and this one its id. Neither recognizes the other's value, so each rejects every candidate for the rest of
+// that term.
 const theirCandidate = "a-candidate-of-hashicorp-raft"
 
-// candidatePrefix comes before the id. It repeats the term, because hashicorp/raft writes that of a
-// vote first: a crash there would turn our old vote into a new one, given without comparing logs.
+// candidatePrefix returns the prefix of a stored candidate id. It repeats the term, because hashicorp/raft writes the
+// term of a vote before the candidate. A crash in between would otherwise turn jraft's old vote into a vote in the
+// new term, granted without comparing logs.
 func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
 
-// optional treats a missing key as a zero value. Stores have no common error for it, only a text.
+// optional treats a missing key as a zero value. Stores have no common error value for a missing key, only the text
+// "not found".
 func optional[T any](value T, err error) (T, error) {
 	if err != nil && err.Error() == "not found" {
 		return *new(T), nil

@@ -10,11 +10,11 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// A program may hold a NetworkTransport as a Transport inside a type of its own, to count, delay or
-// drop calls. Messages then go through the wrapper's AppendEntries as those of a tunnel do. The
-// NetworkTransport unpacks them and sends them as usual, so peers need not have a wrapper.
+// A program may wrap a NetworkTransport as a Transport inside a type of its own, to count, delay or drop calls.
+// Messages are then tunneled through the wrapper's AppendEntries. The NetworkTransport unpacks them and sends them as
+// usual, so peers need not have a wrapper.
 
-// findNetwork returns the NetworkTransport that a transport is, embeds or wraps; nil: none.
+// findNetwork returns the NetworkTransport that t is, embeds or wraps, or nil if there is none.
 func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
 	if has, ok := t.(hasNetwork); ok {
 		return has.network(), false
@@ -24,7 +24,7 @@ func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
 		if n, ok := rpc.Command.(*NetworkTransport); ok {
 			offer(found, n, false, nil)
 		} else {
-			rpc.Respond(nil, errOtherLibrary) // only they send heartbeats of that kind
+			rpc.Respond(nil, errOtherLibrary) // a real heartbeat here can only come from hashicorp/raft
 		}
 	})
 	select {
@@ -56,7 +56,8 @@ func (t throughWrapper) Call(
 	return t.out.Call(ctx, addr, r)
 }
 
-// probeID is not a valid id. Only a NetworkTransport encodes it as probeAnswer.
+// probeID is an invalid server id, which only a NetworkTransport encodes as probeAnswer. hidesNetwork uses it to
+// detect one.
 const probeID, probeAnswer = "jraft: who is there?", "jraft: a NetworkTransport"
 
 // EncodePeer returns the address.
@@ -67,7 +68,7 @@ func (*NetworkTransport) EncodePeer(id ServerID, addr ServerAddress) []byte {
 	return []byte(addr)
 }
 
-// hidesNetwork reports whether a transport wraps a NetworkTransport that findNetwork can't get at.
+// hidesNetwork reports whether t wraps a NetworkTransport that findNetwork can't reach.
 func hidesNetwork(t Transport) bool {
 	return string(t.EncodePeer(probeID, t.LocalAddr())) == probeAnswer
 }
@@ -75,8 +76,8 @@ func hidesNetwork(t Transport) bool {
 var errHiddenNetwork = errors.New("raft: the type that wraps the NetworkTransport must pass " +
 	"SetHeartbeatHandler on to it")
 
-// AppendEntries sends what a [Raft] has passed through a wrapper. It can't send a call of
-// hashicorp/raft: the error is then [errors.ErrUnsupported].
+// AppendEntries sends the messages that a [Raft] has tunneled through a wrapper. It can't send a real call of
+// hashicorp/raft, and fails with [errors.ErrUnsupported] for those.
 func (t *NetworkTransport) AppendEntries(
 	_ ServerID, to ServerAddress, call *AppendEntriesRequest, response *AppendEntriesResponse,
 ) error {

@@ -3,12 +3,12 @@
 //
 //	import "github.com/jraft-go/jraft/contrib/hashicorp/raft"
 //
-// Log, vote and snapshots stay in the program's own stores, in the format of hashicorp/raft. So a
-// member moves here, and back, by a restart. The two libraries don't talk to each other: while a
-// group moves, the side with a majority of the voters serves.
+// The log, the vote and the snapshots stay in the program's own stores, in the format of hashicorp/raft. So a restart
+// is enough to switch a member to this library, or back. The two libraries don't talk to each other: while a group is
+// being switched, the side with a majority of the voters serves.
 //
-// [Raft.Node] returns the member underneath, which adds commands on followers, linearizable reads,
-// and the page and API of package admin.
+// [Raft.Node] returns the underlying member, which adds commands on followers, linearizable reads, and the web page
+// and API of package admin.
 //
 // The names here are those of package [github.com/jraft-go/jraft/contrib/hashicorp], which
 // documents them. docs/FROM_HASHICORP.md has the steps, and lists what behaves differently.

@@ -1,5 +1,5 @@
 // Package raft is how this module reaches hashicorp/raft. Programs don't import it.
 //
-// A program that puts this module in the place of hashicorp/raft gives the original the path of
-// this package, with a second replace line. For all others these aliases stand in.
+// A program that replaces hashicorp/raft with this module uses a second replace line to give the original the path of
+// this package. All other programs reach the original through these aliases.
 package raft
