@@ -13,16 +13,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// job is what a member has asked a leader in Java to do. Members ask again until it is done.
+// job is an admin request that a local member has sent to a Java leader. The member repeats the request until the job
+// is done.
 type job struct {
 	id    uint64
 	reply chan member.AdminReply // capacity 1
 }
 
-// keptJobs is how many jobs are kept that are done: their replies may be lost.
+// keptJobs is how many finished jobs are remembered, because their replies may be lost and requested again.
 const keptJobs = 16
 
-// jobOf returns the job with that id. If it is a new one, the caller begins it.
+// jobOf returns the job with that id, and creates it if necessary. If known is false, the caller must start the job.
 func (g *group) jobOf(id uint64) (j *job, known bool) {
 	for _, j := range g.jobs {
 		if j.id == id {
@@ -39,8 +40,8 @@ func (g *group) jobOf(id uint64) (j *job, known bool) {
 	return j, false
 }
 
-// askLeader asks the leader for a change of the membership or a transfer, with its CliService. It
-// answers in time that this is not decided yet; then the member asks again.
+// askLeader forwards a membership change or a leadership transfer to the CliService of a Java leader. If that takes
+// more than half an election timeout, it replies that the request is pending, and the member asks again.
 func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte, error) {
 	r, err := member.DecodeAdminRequest(body)
 	if err != nil {
@@ -59,7 +60,7 @@ func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte
 	reply := member.AdminReply{Pending: true}
 	select {
 	case reply = <-j.reply:
-		j.reply <- reply // the answer may be lost, and the request repeated
+		j.reply <- reply // put the reply back, in case it is lost and the request is repeated
 	case <-time.After(g.t.o.ElectionTimeout / 2):
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -80,7 +81,7 @@ func (l *leaderCalls) ask(m *wire.Method, request wire.Message) (wire.Message, e
 	return r, mapError(err)
 }
 
-// mapError adds the error that a leader of this library would have returned.
+// mapError wraps an error from a Java leader in the error that a leader of this library would have returned.
 func mapError(err error) error {
 	var remote *remoteError
 	if !errors.As(err, &remote) {
@@ -88,7 +89,7 @@ func mapError(err error) error {
 	}
 	is := raft.ErrNotAllowed
 	switch remote.e.Code {
-	case wire.NoLeader, wire.Again, wire.Exception: // sofa-jraft says -1 if it does not lead
+	case wire.NoLeader, wire.Again, wire.Exception: // sofa-jraft returns Exception (-1) if it is not the leader
 		is = raft.ErrNotLeader
 	case wire.Busy:
 		return &busyError{fmt.Errorf("%w: %w", raft.ErrChangeInProgress, err)}
@@ -100,15 +101,15 @@ func mapError(err error) error {
 	return fmt.Errorf("%w: %w", is, err)
 }
 
-// busyError is that of a leader in Java that changes the membership, or has only just been elected.
-// It does not say which, and a new leader here would let the caller wait. So the member asks again
-// until its caller stops waiting, as it does while there is no leader.
+// busyError is the error from a Java leader that is either changing the membership, or has only just been elected.
+// sofa-jraft does not say which. A newly elected leader of this library would make the caller wait, so the member
+// retries until its caller gives up, as it does while there is no leader.
 type busyError struct{ error }
 
-// Unwrap returns the error itself.
+// Unwrap returns the wrapped error.
 func (e *busyError) Unwrap() error { return e.error }
 
-// Is makes members ask again, see member.AdminClient.
+// Is matches raft.ErrNoLeader, which makes the member retry; see member.AdminClient.
 func (e *busyError) Is(target error) bool { return target == raft.ErrNoLeader }
 
 func (g *group) carryOut(addr string, r *member.AdminRequest) member.AdminReply {
@@ -137,7 +138,8 @@ func (g *group) carryOut(addr string, r *member.AdminRequest) member.AdminReply 
 	return member.AdminReply{Configuration: after, Err: err, Unknown: unknown}
 }
 
-// answered reports whether the leader has answered a call. If not, it may have done what was asked.
+// answered reports whether err is nil or an error response from the leader. Otherwise the outcome of the call is
+// unknown.
 func answered(err error) bool {
 	var remote *remoteError
 	return err == nil || errors.As(err, &remote)
@@ -152,7 +154,8 @@ func (l *leaderCalls) configuration() (raft.Configuration, error) {
 	return wire.ParseConfiguration(p.Peers, nil, p.Learners)
 }
 
-// transfer begins a transfer. The member notices itself who leads next, and asks again until then.
+// transfer starts a leadership transfer, and replies that it is pending. The member repeats its request until it
+// observes the next leader.
 func (l *leaderCalls) transfer(conf *raft.Configuration, to raft.PeerID) member.AdminReply {
 	one := wire.OnePeer{Group: string(l.g.member.Group), Leader: l.addr}
 	if to != "" {
@@ -171,8 +174,8 @@ func (l *leaderCalls) transfer(conf *raft.Configuration, to raft.PeerID) member.
 	return member.AdminReply{Pending: true}
 }
 
-// change makes a change that is one step for sofa-jraft. If unknown is true, it may have been made
-// despite the error.
+// change requests a membership change that sofa-jraft can make in one step. If unknown is true, the change may have
+// been made despite the error.
 func (l *leaderCalls) change(before, after *raft.Configuration) (unknown bool, err error) {
 	voterIn, voterOut := missing(after.Voters, before.Voters), missing(before.Voters, after.Voters)
 	learnerIn, learnerOut := missing(after.Learners, before.Learners),
@@ -204,7 +207,7 @@ func (l *leaderCalls) change(before, after *raft.Configuration) (unknown bool, e
 	return !answered(err), err
 }
 
-// missing returns what is in a and not in b.
+// missing returns the peers that are in a but not in b.
 func missing(a, b []raft.Peer) (list []raft.Peer) {
 	for _, p := range a {
 		if !slices.Contains(b, p) {

@@ -11,10 +11,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ServeCLI lets the member answer the CliService of sofa-jraft, with which Java programs find the
-// leader, change the membership, transfer leadership and take snapshots. Whoever reaches the port
-// can do that, as with members of sofa-jraft. Without it the answer is that the service is off. Nil
-// turns it off again.
+// ServeCLI lets the member answer the CliService of sofa-jraft, with which Java programs find the leader, change the
+// membership, transfer leadership and take snapshots. Anyone who reaches the port can do that, as with members of
+// sofa-jraft. By default, such calls are answered with an error that says that the service is off. Passing nil turns
+// it off again.
 func (t *Transport) ServeCLI(n *node.Node) {
 	if n == nil {
 		t.mu.Lock()
@@ -95,7 +95,7 @@ func (c *command) run(ctx context.Context, request wire.Message) (wire.Message, 
 		return &wire.Error{Text: "OK"}, err
 	}
 	if c.s.Role != node.Leader {
-		return nil, raft.ErrNotLeader // the client asks for the leader again
+		return nil, raft.ErrNotLeader // makes the client look up the leader again
 	}
 	switch r := request.(type) {
 	case *wire.PeersRequest:
@@ -127,7 +127,7 @@ func peerOrNone(s string) (raft.Peer, error) {
 	return wire.ParsePeer(s)
 }
 
-// peers lists the members, or only those that this leader has heard lately.
+// peers lists the members. If r.OnlyAlive is set, it omits those that this leader has not heard from within a second.
 func (c *command) peers(r *wire.PeersRequest) (wire.Message, error) {
 	silent := func(p raft.Peer) bool {
 		return slices.ContainsFunc(c.s.Peers, func(s node.PeerStatus) bool {
@@ -150,7 +150,7 @@ func (c *command) changeOne(
 	return c.change(ctx, []string{peer}, func(list []raft.Peer) node.Change { return change(list[0]) })
 }
 
-// change makes a change of the voters, and returns them before and after.
+// change changes the voters, and returns a response with the voters before and after the change.
 func (c *command) change(
 	ctx context.Context, peers []string, change func([]raft.Peer) node.Change,
 ) (wire.Message, error) {
@@ -189,7 +189,7 @@ func (c *command) changeLearners(ctx context.Context, request wire.Message) (wir
 		peers, change = r.Peers, func(list []raft.Peer) node.Change {
 			var ids []raft.PeerID
 			for _, p := range list {
-				if !c.s.Configuration.IsVoter(p.ID) { // they are no learners
+				if !c.s.Configuration.IsVoter(p.ID) { // a request to remove learners must not remove a voter
 					ids = append(ids, p.ID)
 				}
 			}

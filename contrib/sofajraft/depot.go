@@ -19,27 +19,27 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// depot keeps snapshots on their way. One of a leader in Java is fetched to here, with the calls of
-// sofa-jraft, and then the member installs it from here, with its own requests. One of the member
-// goes the other way.
+// depot is a staging store for snapshots in transit. A Java leader's snapshot is fetched into the depot with
+// sofa-jraft's calls, and the local member then installs it from there with its own protocol. The local member's
+// snapshots take the opposite path.
 type depot struct {
 	dir    string
 	member transport.Member
 	store  *snapshot.Files
 	epoch  time.Time
 
-	moving sync.Mutex // held while a snapshot is brought here
+	moving sync.Mutex // held while a snapshot is copied into the depot
 
 	mu      sync.Mutex
-	offered map[int64]*offer // by reader
-	last    int64            // the last reader
+	offered map[int64]*offer // by reader id, which is part of the snapshot's URI
+	last    int64            // the last reader id that was assigned
 }
 
 func openDepot(dir string, m transport.Member) (*depot, error) {
 	d := &depot{dir: filepath.Join(dir, string(m.Group)), member: m, epoch: time.Now(),
 		offered: map[int64]*offer{}, last: time.Now().UnixNano()}
 	err := os.MkdirAll(d.dir, 0o755)
-	left, _ := fs.Glob(os.DirFS(d.dir), fetchedPrefix+"*") // by a crash
+	left, _ := fs.Glob(os.DirFS(d.dir), fetchedPrefix+"*") // temporary files that a crash has left behind
 	for _, name := range left {
 		err = errors.Join(err, os.Remove(filepath.Join(d.dir, name)))
 	}
@@ -71,7 +71,7 @@ func (d *depot) has(last raft.LogID) (raft.SnapshotMeta, bool) {
 	return all[i], true
 }
 
-// source reads a part of a file of a snapshot in Java; eof: there is no more.
+// source reads part of a file in a Java member's snapshot. eof is true at the end of the file.
 type source func(name string, offset, count int64) (data []byte, eof bool, err error)
 
 // fetchBytes is how much sofa-jraft reads at a time.
@@ -110,7 +110,7 @@ func (w *bounded) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// fetch brings a snapshot from Java, unless it is here.
+// fetch copies a Java member's snapshot into the depot, unless the depot already has it.
 func (d *depot) fetch(meta raft.SnapshotMeta, read source) (raft.SnapshotMeta, error) {
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -155,7 +155,7 @@ func (d *depot) addFile(w snapshot.Writer, name string, read source) error {
 	return err
 }
 
-// stock brings a snapshot of the member, unless it is here.
+// stock copies the local member's snapshot into the depot, unless the depot already has it.
 func (d *depot) stock(ctx context.Context, t *transport.Registry, meta raft.SnapshotMeta) error {
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -185,21 +185,21 @@ func (d *depot) stock(ctx context.Context, t *transport.Registry, meta raft.Snap
 	return errors.Join(err, in.Close(), d.store.Collect(d.now()))
 }
 
-// offer is a snapshot that a follower in Java reads, file by file and from the front.
+// offer is an open snapshot that a Java follower reads sequentially, file by file.
 type offer struct {
 	last  raft.LogID
 	snap  snapshot.Reader
 	table []byte
 
 	mu     sync.Mutex
-	name   string // of the open file
+	name   string // the name of the open file
 	file   io.ReadCloser
 	at     int64
-	next   []byte // read already
+	next   []byte // a byte that was read ahead to detect the end of the file
 	closed bool
 }
 
-// offer opens a snapshot that is here. The reader names it until withdraw.
+// offer opens a snapshot in the depot for a Java follower. The returned reader id is valid until withdraw is called.
 func (d *depot) offer(last raft.LogID) (reader int64, err error) {
 	snap, err := d.store.Open(last)
 	if err != nil {
@@ -216,7 +216,7 @@ func (d *depot) offer(last raft.LogID) (reader int64, err error) {
 	return d.last, nil
 }
 
-// describe makes the table of the files.
+// describe encodes the table of the snapshot's files into o.table.
 func (o *offer) describe() error {
 	if n, err := io.ReadFull(o.snap, make([]byte, 1)); n > 0 {
 		return errors.New("the state machine has written a stream, which sofa-jraft does not have: " +
@@ -261,7 +261,7 @@ func (o *offer) close() {
 	o.closed = true
 }
 
-// read returns a part of a file, and whether it is the last one.
+// read returns a part of a file, and whether that part ends the file.
 func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err error) {
 	if name == wire.TableName {
 		if offset < 0 || offset > int64(len(o.table)) {
@@ -277,13 +277,13 @@ func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err 
 	if err := o.seek(name, offset); err != nil {
 		return nil, false, err
 	}
-	// One byte more tells whether the file ends here.
+	// Read one extra byte to find out whether the file ends here.
 	b = make([]byte, min(count, fetchBytes)+1)
 	n := copy(b, o.next)
 	more, err := io.ReadFull(o.file, b[n:])
 	n += more
 	switch {
-	case err == io.EOF || err == io.ErrUnexpectedEOF: // of ReadFull, not wrapped by the store
+	case err == io.EOF || err == io.ErrUnexpectedEOF: // compared with ==, to match only ReadFull's own errors and not those that the store wraps
 		eof, o.next = true, nil
 	case err != nil:
 		o.closeFile()
@@ -298,12 +298,12 @@ func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err 
 
 func (o *offer) closeFile() {
 	if o.file != nil {
-		_ = o.file.Close() // it was only read
+		_ = o.file.Close() // a read-only file loses nothing if Close fails
 	}
 	o.file, o.next = nil, nil
 }
 
-// seek opens the file, unless it is open and stands at the offset.
+// seek opens the named file at offset, unless it is already open at that position.
 func (o *offer) seek(name string, offset int64) error {
 	if o.closed {
 		return fs.ErrClosed

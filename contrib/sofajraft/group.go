@@ -12,24 +12,24 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// group runs the bridge of one member: it has the clock, the calls and the files.
+// group runs the [bridge.Bridge] of one member, and provides its clock, its network calls and its snapshot files.
 type group struct {
 	t      *Transport
 	member transport.Member
 	epoch  time.Time
 	depot  *depot
-	life   context.Context // ends with the registration
+	life   context.Context // canceled when the member is unregistered
 	end    context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu       sync.Mutex // also keeps messages and ordered calls in their order
+	mu       sync.Mutex // guards the following fields, and keeps messages and ordered calls in order
 	bridge   *bridge.Bridge
 	timer    *time.Timer
 	served   uint64
 	answers  map[uint64]chan wire.Message
-	endFetch context.CancelFunc // of the last fetch
-	node     *node.Node         // nil: the calls of CliService are refused
-	jobs     []*job             // what leaders in Java were asked to do, oldest first
+	endFetch context.CancelFunc // cancels the latest snapshot fetch
+	node     *node.Node         // set by ServeCLI; if nil, calls of CliService are rejected
+	jobs     []*job             // the admin requests sent to Java leaders, oldest first
 }
 
 func newGroup(t *Transport, m transport.Member) (*group, error) {
@@ -59,7 +59,7 @@ func (g *group) close() error {
 
 func (g *group) now() time.Duration { return time.Since(g.epoch) }
 
-// run gives the bridge an input, and does what it wants.
+// run passes an input to the bridge, and executes the resulting output.
 func (g *group) run(input func(b *bridge.Bridge, now time.Duration)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -82,7 +82,7 @@ func (g *group) run(input func(b *bridge.Bridge, now time.Duration)) {
 		g.call(&out.Calls[i])
 	}
 	for _, f := range out.Fetches {
-		g.endFetch() // nobody waits for the one before
+		g.endFetch() // the new snapshot supersedes any earlier fetch
 		ctx, cancel := context.WithCancel(g.life)
 		g.endFetch = cancel
 		g.wg.Go(func() { g.fetch(ctx, f) })
@@ -100,7 +100,7 @@ func (g *group) send(addr string, m *raft.Message) {
 	g.run(func(b *bridge.Bridge, now time.Duration) { b.Send(now, addr, m) })
 }
 
-// serve has a call of another member answered.
+// serve passes another member's call to the bridge, and waits for the response.
 func (g *group) serve(ctx context.Context, request wire.Message) (wire.Message, error) {
 	answer := make(chan wire.Message, 1)
 	var id uint64
@@ -124,7 +124,8 @@ func (g *group) serve(ctx context.Context, request wire.Message) (wire.Message, 
 	return nil, ctx.Err()
 }
 
-// call makes a call without waiting for it. Ordered ones are queued here, under the lock.
+// call starts a call to another member without waiting for it. Ordered calls are queued while g.mu is held, which
+// preserves their order.
 func (g *group) call(c *bridge.Call) {
 	id := c.ID
 	returned := func(r wire.Message) {

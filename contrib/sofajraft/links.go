@@ -66,11 +66,11 @@ func (l *links) to(addr string) *link {
 	return k
 }
 
-// queuedCalls is how many ordered calls may wait to be sent to one member. More are lost.
+// queuedCalls limits the ordered calls that are queued for one member. Further calls fail.
 const queuedCalls = 256
 
-// link is the connection to one member. sofa-jraft handles what comes over one connection in the
-// order in which it arrives.
+// link is the connection to one member. sofa-jraft handles the requests on one connection in the order in which they
+// arrive.
 type link struct {
 	addr            string
 	electionTimeout time.Duration
@@ -84,12 +84,12 @@ type link struct {
 	warnedAt   time.Time // when a failed call was last logged
 }
 
-// exchange is one call.
+// exchange is the state of one outgoing call.
 type exchange struct {
 	ctx      context.Context
 	method   *wire.Method
 	request  []byte
-	returned func(wire.Message) // nil: the call has failed
+	returned func(wire.Message) // receives the response, or nil if the call failed
 	done     func()
 
 	ordered bool
@@ -97,7 +97,7 @@ type exchange struct {
 	stream  grpc.ClientStream
 }
 
-// enqueue sends the request after those before it.
+// enqueue queues x, to be sent after all calls that were queued earlier.
 func (l *link) enqueue(x *exchange) {
 	x.ordered = true
 	select {
@@ -107,7 +107,7 @@ func (l *link) enqueue(x *exchange) {
 	}
 }
 
-// run starts ordered calls, one after the other, and waits for their answers elsewhere.
+// run sends the queued calls in order. It waits for each response in a separate goroutine.
 func (l *link) run() {
 	for {
 		select {
@@ -120,7 +120,7 @@ func (l *link) run() {
 	}
 }
 
-// connection returns the present connection.
+// connection returns the current connection, and creates one if necessary.
 func (l *link) connection() (*grpc.ClientConn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,7 +129,7 @@ func (l *link) connection() (*grpc.ClientConn, error) {
 	}
 	conn, err := grpc.NewClient("passthrough:///"+l.addr,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithNoProxy(), // HTTPS_PROXY is for the way out of the network, not for the way to members
+		grpc.WithNoProxy(), // HTTPS_PROXY is meant for external traffic, not for traffic between members
 		grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 3 * time.Second,
@@ -141,17 +141,18 @@ func (l *link) connection() (*grpc.ClientConn, error) {
 	return conn, err
 }
 
-// reset closes a connection, if it is still the present one; nil: whichever is.
+// reset closes conn if it is still the current connection. If conn is nil, it closes the current connection in any
+// case.
 func (l *link) reset(conn *grpc.ClientConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil && (conn == nil || l.conn == conn) {
-		_ = l.conn.Close() // its calls fail
+		_ = l.conn.Close() // calls in progress on it fail
 		l.conn = nil
 	}
 }
 
-// begin sends the request. When it returns, the next call will arrive after this one.
+// begin sends the request of x. Any request that is sent after begin returns arrives after this one.
 func (l *link) begin(x *exchange) (err error) {
 	if x.conn, err = l.connection(); err != nil {
 		return err
@@ -168,9 +169,9 @@ func (l *link) finish(x *exchange, err error) {
 	r, err := l.receive(x, err)
 	if err != nil {
 		if x.ordered && status.Code(err) == codes.DeadlineExceeded && l.answers() {
-			// A member of sofa-jraft that fails on an entry answers none that come over this connection.
-			// It must not be closed for less, such as a slow heartbeat: if there are requests with entries
-			// to handle just then, sofa-jraft 1.4.0 hears nobody for 15 s.
+			// Reconnect, because a member of sofa-jraft that fails on one entry answers no further entries on that
+			// connection. Don't reconnect for lesser problems, such as a slow heartbeat: if sofa-jraft 1.4.0 is
+			// handling entries when a connection closes, it stops receiving for 15 s.
 			l.reset(x.conn)
 		}
 		l.warn(x, err)
@@ -198,14 +199,15 @@ func (l *link) warn(x *exchange, err error) {
 	}
 }
 
-// answers reports whether the other member has answered any call lately, such as a heartbeat.
+// answers reports whether the other member has answered any call, such as a heartbeat, within the last election
+// timeout.
 func (l *link) answers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.answeredAt) < l.electionTimeout
 }
 
-// receive waits for the answer, unless err says that the call has not begun.
+// receive waits for the response to x. If err, the result of begin, is not nil, it returns err instead.
 func (l *link) receive(x *exchange, err error) (wire.Message, error) {
 	var b []byte
 	if err == nil {
@@ -221,7 +223,7 @@ func (l *link) receive(x *exchange, err error) (wire.Message, error) {
 	return r, wire.Decode(b, r)
 }
 
-// ask makes a call and waits for the answer. An error in the answer is an error.
+// ask makes a call and waits for the response. If the response contains an error, ask returns it as a remoteError.
 func (l *links) ask(
 	ctx context.Context, addr string, m *wire.Method, request wire.Message,
 ) (wire.Message, error) {

@@ -17,8 +17,8 @@ import (
 // uriPrefix begins the URI of a snapshot: remote://host:port/reader.
 const uriPrefix = "remote://"
 
-// fetch brings the snapshot of a leader in Java, over a connection of its own. Anybody can claim to
-// lead, and name any address.
+// fetch copies a Java leader's snapshot into the depot. It uses a temporary connection, because any client can claim
+// to be the leader and name an arbitrary address.
 func (g *group) fetch(ctx context.Context, f bridge.Fetch) {
 	meta := f.Meta
 	addr, id, ok := strings.Cut(strings.TrimPrefix(f.URI, uriPrefix), "/")
@@ -37,7 +37,7 @@ func (g *group) fetch(ctx context.Context, f bridge.Fetch) {
 	g.run(func(b *bridge.Bridge, now time.Duration) { b.Fetched(now, f.ID, meta, err) })
 }
 
-// readFile reads a part of a file in Java. It tries three times, as members of sofa-jraft do.
+// readFile reads part of a file in a Java member's snapshot. It tries three times, as members of sofa-jraft do.
 func (l *link) readFile(
 	ctx context.Context, reader int64, name string, offset, count int64,
 ) (b []byte, eof bool, err error) {
@@ -62,9 +62,9 @@ func (l *link) readFile(
 	return nil, false, err
 }
 
-// offer names a snapshot of the member to a follower in Java, and returns its answer when it has
-// installed the snapshot; nil: there is none. If the member can't provide the snapshot, the answer
-// is that the follower has not installed it, and the member takes another one.
+// offer sends InstallSnapshot to a Java follower, and returns the follower's response once it has installed the
+// snapshot, or nil if the call fails. If the local member can't provide the snapshot, offer returns a negative
+// response, which makes the member take another snapshot.
 func (g *group) offer(c *bridge.Call) wire.Message {
 	ctx, cancel := context.WithTimeout(g.life, c.Timeout)
 	defer cancel()
@@ -118,8 +118,8 @@ func (t *Transport) getFile(m *wire.Method, r *wire.GetFileRequest) wire.Message
 	return m.Refuse(wire.NotFound, fmt.Sprintf("there is no reader %d", r.Reader))
 }
 
-// Call implements [transport.Transport]. What a member asks for of a snapshot of its leader is here
-// already.
+// Call implements [transport.Transport]. Snapshot requests are served locally, because the transport has already
+// fetched the leader's snapshot.
 func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
 	g := t.group(r.Group)
 	if g == nil {

@@ -17,20 +17,20 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// maxMessageBytes is what a message may have. sofa-jraft refuses messages above 4 MiB, and its
-// encoding of entries is never longer than ours, which members measure.
+// maxMessageBytes limits the size of a message. sofa-jraft rejects messages above 4 MiB. Members measure entries in
+// this library's encoding, which is never shorter than that of sofa-jraft.
 const maxMessageBytes = 4<<20 - 4096
 
 // Options configure [Listen].
 type Options struct {
-	// Dir is where snapshots are kept on their way from and to members of sofa-jraft. It needs room
-	// for two. It must not be the directory of a member. Required.
+	// Dir is where snapshots are staged on their way from and to members of sofa-jraft. It needs space for two
+	// snapshots, and must not be the data directory of a member. Required.
 	Dir string
-	// ElectionTimeout is that of the members here. It must not be shorter than electionTimeoutMs of
-	// the Java members: their lease reads rely on it. Set the same one in node.Options. Default 1s.
+	// ElectionTimeout is the election timeout of the members in this process. It must not be shorter than
+	// electionTimeoutMs of the Java members, whose lease reads rely on it. Set the same value in node.Options. The
+	// default is 1s.
 	ElectionTimeout time.Duration
-	// Bind is the address to listen on, if it is not the one under which the others reach this
-	// process.
+	// Bind is the address to listen on, if it differs from the address at which other members reach this process.
 	Bind string
 	// Logger receives messages that can't be translated, and failures to send a snapshot.
 	// docs/MIGRATION.md explains them. Default: [slog.Default].
@@ -52,8 +52,8 @@ type Transport struct {
 	groups map[raft.GroupID]*group
 }
 
-// Listen returns a transport that serves at addr, host:port. Members of sofa-jraft must reach this
-// process there: to them the address is the identity of the member.
+// Listen returns a transport that serves at addr, host:port. Members of sofa-jraft must reach this process at that
+// address, because they identify a member by its address.
 func Listen(addr string, o Options) (*Transport, error) {
 	id, err := wire.MemberID(addr)
 	if err != nil {
@@ -83,11 +83,11 @@ func Listen(addr string, o Options) (*Transport, error) {
 			MinTime: time.Second, PermitWithoutStream: true,
 		}),
 	)
-	t.wg.Go(func() { _ = t.server.Serve(listener) }) // ends with Close
+	t.wg.Go(func() { _ = t.server.Serve(listener) }) // Serve returns when Close stops the server
 	return t, nil
 }
 
-// ID returns the id that the member here must have in node.Options: it is made of the address.
+// ID returns the id that a member on this transport must have in node.Options. It is derived from the address.
 func (t *Transport) ID() raft.PeerID { return t.id }
 
 // Library implements [transport.Foreign].
@@ -135,7 +135,7 @@ func (t *Transport) Unregister(id raft.GroupID) {
 	}
 }
 
-// group returns the group with that id; nil: no member of it runs here.
+// group returns the group with that id, or nil if none of its members is registered.
 func (t *Transport) group(id raft.GroupID) *group {
 	t.mu.Lock()
 	defer t.mu.Unlock()

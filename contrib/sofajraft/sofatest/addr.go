@@ -7,9 +7,8 @@ import (
 	"net"
 )
 
-// FreeAddr returns an address at which nobody listens. Its port is below those that the system
-// gives to outgoing connections: a member that tries to reach one that has not started yet could
-// get the port of that member, and keep it.
+// FreeAddr returns an unused loopback address. Its port is below the ephemeral range. Otherwise a member that dials a
+// peer that has not started yet could be assigned that peer's port as its source port, and keep it.
 func FreeAddr() (string, error) {
 	var all error
 	for range 100 {

@@ -27,7 +27,7 @@ func version() string {
 	return Version
 }
 
-// ErrUnavailable is wrapped by errors that say what this machine lacks.
+// ErrUnavailable is wrapped by errors about a missing prerequisite, such as Java or Maven.
 var ErrUnavailable = errors.New("members of sofa-jraft can't run here")
 
 var build struct {
@@ -36,8 +36,8 @@ var build struct {
 	err  error
 }
 
-// Ready prepares the Java member, which takes some 15 s the first time. An error that wraps
-// [ErrUnavailable] says what to install.
+// Ready builds the Java member, which takes about 15 s the first time. An error that wraps [ErrUnavailable] says what
+// to install.
 func Ready() error {
 	build.once.Do(func() { build.dir, build.err = prepare() })
 	return build.err
@@ -83,8 +83,7 @@ func eachSource(f func(name string, b []byte) error) error {
 	})
 }
 
-// compile builds in a directory of its own, and then gives it its name: several processes may do
-// this at once.
+// compile builds in a temporary directory, and then renames it to dir, because several processes may build at once.
 func compile(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err

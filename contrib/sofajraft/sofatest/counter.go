@@ -26,17 +26,17 @@ import (
 type Counter struct {
 	mu    sync.Mutex
 	state State
-	last  map[int64]int64 // sequence of each client
+	last  map[int64]int64 // the last sequence number of each client
 }
 
-// State is what can be compared.
+// State summarizes a Counter, so that the states of members can be compared.
 type State struct {
 	Value, Count int64
 	Hash         uint64
 	Index        raft.Index
 }
 
-// NewCounter returns an empty one.
+// NewCounter returns a Counter in its initial state.
 func NewCounter() *Counter {
 	return &Counter{state: State{Hash: offset}, last: map[int64]int64{}}
 }
@@ -99,10 +99,10 @@ func (c *Counter) Snapshot() (fsm.Saver, error) {
 	return saver(b), nil
 }
 
-// saver is the content of the file.
+// saver is the content of the snapshot's only file.
 type saver []byte
 
-// Save writes a file, as the Java member does. sofa-jraft knows no stream.
+// Save writes a file, as the Java member does. Snapshots of sofa-jraft have only files, and no stream.
 func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	dir, err := os.MkdirTemp("", "counter-*")
 	if err != nil {

@@ -25,9 +25,8 @@ import (
 // memberVariable is set in the environment of a process that is a member.
 const memberVariable = "SOFATEST_MEMBER"
 
-// Main runs a member of this library if this process was started as one by [Start]. Then the
-// process must end with the code that it returns. Otherwise it does nothing. Call it first in
-// main, or in TestMain.
+// Main runs a member of this library if [Start] started this process as one. It then returns ran as true, and the
+// process must exit with the returned code. Otherwise it does nothing. Call it first in main, or in TestMain.
 func Main() (code int, ran bool) {
 	if os.Getenv(memberVariable) == "" {
 		return 0, false
@@ -44,15 +43,15 @@ var output sync.Mutex
 func tell(event map[string]any) {
 	output.Lock()
 	defer output.Unlock()
-	b, _ := json.Marshal(event) // of strings, numbers and booleans
+	b, _ := json.Marshal(event) // can't fail for strings, numbers and booleans
 	fmt.Println(string(b))
 }
 
-// peer is the program of Peer.java in Go.
+// peer is the Go equivalent of the program in Peer.java.
 type peer struct {
 	n       *node.Node
 	machine *Counter
-	client  int64 // a new one at each start
+	client  int64 // the client id for commands, which is new at each start
 	last    atomic.Int64
 }
 
@@ -109,7 +108,7 @@ func run(port, dir string, more []string) (err error) {
 	return errors.Join(p.n.Stop(ctx), t.Close())
 }
 
-// listen returns the transport to members in Java or, if ours is set, that between members in Go.
+// listen returns a sofajraft transport or, if ours is true, a grpctransport for a group of only Go members.
 func listen(
 	addr, dir string, timeout time.Duration, ours bool, logger *slog.Logger,
 ) (transport.Transport, error) {
@@ -123,7 +122,7 @@ func listen(
 
 func memberID(addr string) raft.PeerID { return raft.PeerID(strings.ReplaceAll(addr, ":", "_")) }
 
-// do carries out a command. Peer.java has the same ones.
+// do executes a command from standard input. Peer.java has the same commands.
 func (p *peer) do(op, arg, more string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -149,7 +148,7 @@ func (p *peer) do(op, arg, more string) {
 		_, err = p.n.NewSession(ctx)
 	case "snapshot":
 		_, err = p.n.Snapshot(ctx)
-	case "health": // only in Go: fails unless all is well, with n voters to spare
+	case "health": // only in Go; fails unless the member is healthy, with n spare voters
 		if h := p.n.Health(); !h.OK() || int64(h.Spare) != n {
 			err = fmt.Errorf("%+v", h)
 		}
@@ -192,7 +191,7 @@ func (p *peer) load(n int64) int64 {
 	var wg sync.WaitGroup
 	var failed atomic.Int64
 	room := make(chan struct{}, 256)
-	client := p.client + 1 // its sequence must not be mixed with that of add
+	client := p.client + 1 // use another client id, to keep these sequence numbers apart from those of "add"
 	for range n {
 		room <- struct{}{}
 		wg.Add(1)

@@ -19,19 +19,19 @@ import (
 // Options say how to start a [Member].
 type Options struct {
 	Addr string // 127.0.0.1:port; to sofa-jraft this is the member's identity
-	// Peers is the first configuration of the group, as sofa-jraft writes it; "-": the member waits
-	// to be added. It matters only while Dir is empty.
+	// Peers is the initial configuration of the group, in sofa-jraft's notation, or "-" for a member that waits to be
+	// added. It matters only while Dir is empty.
 	Peers string
 	Dir   string
-	// Go starts a member of this library instead, in a process of its own: this program again, which
-	// must call [Main] first.
+	// Go starts a member of this library instead of a Java member. It runs the current executable in a new process,
+	// which must call [Main] first.
 	Go bool
-	// More is a list of name=value: timeout (election, in ms), snapshot (every so many seconds), and
-	// for Java what Peer.java has besides.
+	// More lists further settings as name=value: timeout (the election timeout in ms), snapshot (the interval in
+	// seconds), and for Java any other setting of Peer.java.
 	More []string
 }
 
-// LogFile is the log of a member, in its directory.
+// LogFile is the name of the file in a member's directory to which it writes its log messages.
 const LogFile = "log.txt"
 
 // Member is a process with one member.
@@ -43,11 +43,11 @@ type Member struct {
 
 	mu     sync.Mutex
 	events []Event
-	read   int           // of them, by Await
-	more   chan struct{} // closed when there is another one
+	read   int           // how many events Await has consumed
+	more   chan struct{} // closed when another event arrives
 }
 
-// Event is what a member tells. The fields depend on the kind.
+// Event is a line of JSON that a member prints. Which fields are set depends on the field Event.
 type Event struct {
 	Event, Op, Error, Cause, State, Leader, Peers string
 	OK                                            bool
@@ -125,11 +125,11 @@ func (m *Member) listen(stdout io.Reader) {
 		m.more = make(chan struct{})
 		m.mu.Unlock()
 	}
-	_ = m.cmd.Wait() // how it ended does not matter
+	_ = m.cmd.Wait() // the exit status does not matter
 	close(m.ended)
 }
 
-// Await returns the next event that fits. Those before it are passed over.
+// Await returns the next event for which fits returns true, and skips the events before it. It waits for at most d.
 func (m *Member) Await(d time.Duration, fits func(Event) bool) (Event, error) {
 	timeout := time.After(d)
 	for {
@@ -175,7 +175,7 @@ func (m *Member) Do(command string) (Event, error) {
 	})
 }
 
-// Status returns what the member is, and its state.
+// Status returns the member's role and the state of its counter.
 func (m *Member) Status() (Event, error) { return m.Do("status") }
 
 // Leads reports whether the member leads.

@@ -8,25 +8,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// callTime is what sofa-jraft allows most calls.
+// callTime is the timeout that sofa-jraft uses for most calls.
 const callTime = 5 * time.Second
 
 // call is a call of this member that has not returned yet.
 type call struct {
 	to       raft.PeerID
 	addr     string
-	peer     string // to, as sofa-jraft names it
+	peer     string // the id in the field to, in sofa-jraft's notation
 	term     raft.Term
-	returned func(response wire.Message) // nil: it has failed
+	returned func(response wire.Message) // receives the response, or nil if the call failed
 }
 
-// peer is what is known of a follower while this member leads a term.
+// peer is the bridge's state for one follower, during a term in which this member leads.
 type peer struct {
 	term         raft.Term
-	acknowledged raft.LogID // the last entry that it has acknowledged
-	installing   raft.LogID // the snapshot that an open call names; zero: there is none
-	failed       raft.LogID // the last one that the follower could not install
-	fetched      int64      // bytes of that
+	acknowledged raft.LogID // the last entry that the follower has acknowledged
+	installing   raft.LogID // the snapshot of an InstallSnapshot call in progress, or zero
+	failed       raft.LogID // the last snapshot that the follower failed to install
+	fetched      int64      // how many bytes of the snapshot in installing the follower has fetched
 }
 
 func (p *peer) acknowledge(id raft.LogID) {
@@ -35,20 +35,20 @@ func (p *peer) acknowledge(id raft.LogID) {
 	}
 }
 
-// peer returns what is known of a follower in that term.
+// peer returns the state of follower id in the given term.
 func (b *Bridge) peer(id raft.PeerID, term raft.Term) *peer {
 	p := b.peers[id]
 	if p == nil || p.term < term {
 		p = &peer{term: term}
 		b.peers[id] = p
 	}
-	if p.term > term { // an answer of an earlier term
+	if p.term > term { // a late response from an earlier term must not change the current state
 		return &peer{term: term}
 	}
 	return p
 }
 
-// ask makes the call that a message of this member stands for.
+// ask translates a request message from this member into a call of sofa-jraft.
 func (b *Bridge) ask(addr string, m *raft.Message) {
 	c := &call{to: m.To, addr: addr, term: m.Term}
 	var err error
@@ -70,7 +70,7 @@ func (b *Bridge) ask(addr string, m *raft.Message) {
 	case *message.InstallSnapshot:
 		b.askInstall(c, body)
 	case *message.TimeoutNow:
-		c.returned = func(wire.Message) {} // the vote that follows is the answer
+		c.returned = func(wire.Message) {} // the response is not needed: the follower's RequestVote shows the effect
 		b.call(c, Call{Method: wire.TimeoutNow, Timeout: callTime, Request: &wire.TimeoutNowRequest{
 			Group: string(b.o.Member.Group), Server: b.self, Peer: c.peer, Term: int64(c.term),
 		}})
@@ -85,8 +85,8 @@ func (b *Bridge) call(c *call, out Call) {
 	b.out.Calls = append(b.out.Calls, out)
 }
 
-// Returned reports the response to a call; nil: there is none, and the call may have arrived or
-// not. This member is told nothing then, as if a message was lost.
+// Returned reports the response to a call. A nil response means that the call failed, and may or may not have
+// arrived. The member is then told nothing, as if a message had been lost.
 func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 	b.now = now
 	if c := b.calls[id]; c != nil {
@@ -97,9 +97,10 @@ func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 
 // askVote asks for a vote or a pre-vote.
 //
-// If the leader wants this member to take over, voters of ours are told that with the pre-vote.
-// Those of sofa-jraft refuse a pre-vote while they hear the leader, and give their vote all the
-// same. So any answer says that the voter can be reached, and that is what the pre-vote is for.
+// During a leadership transfer, the pre-vote tells voters of this library that the leader wants this member to take
+// over. Voters of sofa-jraft reject a pre-vote while they hear from the leader, but still grant the real vote. So in
+// a transfer, any answer from an earlier term counts as a granted pre-vote: it shows that the voter is reachable,
+// which is all that the pre-vote must check.
 func (b *Bridge) askVote(c *call, v *message.RequestVote) {
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.RequestVoteResponse)
@@ -162,11 +163,11 @@ func (b *Bridge) askAppend(c *call, a *message.AppendEntries) {
 	b.call(c, Call{Method: wire.AppendEntries, Request: r, Timeout: callTime, Ordered: true})
 }
 
-// askHeartbeat sends a heartbeat. sofa-jraft commits only up to the entry that it names, so that
-// is the last one that the follower has acknowledged.
+// askHeartbeat sends a heartbeat. A follower of sofa-jraft commits only up to the previous entry named in the
+// heartbeat, so that is set to the last entry that the follower has acknowledged.
 //
-// A leader that is blocked asks its followers for a successor. sofa-jraft has no word for that,
-// but silence has the same effect.
+// A leader that makes no progress sets h.Blocked, to ask its followers to elect a successor. sofa-jraft has no such
+// flag, but omitting the heartbeat has the same effect.
 func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 	if h.Blocked {
 		return
@@ -182,7 +183,7 @@ func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 			b.deliver(c.to, raft.Term(r.Term), reply)
 			return
 		}
-		if !r.Success { // it may have lost its log: this member will find out
+		if !r.Success { // the follower may have lost its log, which the member will find out by probing
 			p.acknowledged = raft.LogID{}
 		}
 		reply.Round = h.Round
@@ -193,7 +194,8 @@ func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 		Request: b.appendRequest(c, p.acknowledged, h.Commit)})
 }
 
-// askRead asks the leader for an index to read at. This member asks again until it gets one.
+// askRead asks the leader for a read index. Failures are ignored, because the member repeats the request until it
+// gets an index.
 func (b *Bridge) askRead(c *call, q *message.ReadIndex) {
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.ReadIndexResponse)

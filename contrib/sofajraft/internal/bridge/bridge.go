@@ -1,9 +1,9 @@
 // Package bridge translates between the messages of one member and the calls of sofa-jraft.
 //
-// Our members send messages, which may be lost, and one reply may answer several. Members of
-// sofa-jraft make calls, and each call gets its answer. A [Bridge] keeps the calls that are open
-// on both sides. It is a pure machine, like package core: it has no clock, no goroutine and no
-// I/O. So the simulator runs whole groups through it, without sofa-jraft.
+// Members of this library send messages, which may be lost, and one reply may answer several messages. Members of
+// sofa-jraft make calls, and each call gets its own response. A [Bridge] tracks the open calls in both directions.
+// Like package core, it is a pure state machine without a clock, goroutines or I/O. So the simulator can run whole
+// groups through it, without sofa-jraft.
 package bridge
 
 import (
@@ -19,7 +19,7 @@ import (
 // Options configure a [Bridge].
 type Options struct {
 	Member          transport.Member
-	Addr            string // of this member
+	Addr            string // the address of this member
 	ElectionTimeout time.Duration
 }
 
@@ -32,7 +32,8 @@ type Call struct {
 	Request wire.Message
 	Timeout time.Duration
 	Ordered bool
-	// Snapshot is the one that the request names. The caller has to provide it, and sets the URI.
+	// Snapshot is set for an InstallSnapshot request. The caller must make that snapshot available, and set the
+	// request's URI.
 	Snapshot *raft.SnapshotMeta
 }
 
@@ -42,43 +43,44 @@ type Answer struct {
 	Response wire.Message
 }
 
-// Fetch asks for a snapshot of the leader. Report the result with [Bridge.Fetched].
+// Fetch asks the caller to download the leader's snapshot. Report the result with [Bridge.Fetched].
 type Fetch struct {
-	ID   uint64 // of the call that names it
+	ID   uint64 // the id of the InstallSnapshot call that announced the snapshot
 	URI  string
 	Meta raft.SnapshotMeta
 }
 
-// Output is what has to be done.
+// Output is the work that a Bridge asks its caller to do.
 type Output struct {
-	Messages []raft.Message // for this member, in order
+	Messages []raft.Message // to be delivered to this member, in order
 	Calls    []Call
 	Answers  []Answer
 	Fetches  []Fetch
-	Problems []error // what could not be translated, and was dropped
+	Problems []error // errors about messages that could not be translated, and were dropped
 }
 
-// Bridge is the state of one member's side. It is not safe for concurrent use.
+// Bridge translates for one member. It is not safe for concurrent use.
 type Bridge struct {
 	o    Options
-	self string // this member, as sofa-jraft names it
+	self string // this member, in sofa-jraft's notation
 	now  time.Duration
-	term raft.Term // the latest that this member was seen in
+	term raft.Term // the highest term seen in this member's messages
 
-	// The leader of the latest term that had one, and which of its entries were passed on.
+	// leadTerm is the latest term with a known leader, and leader is that leader. received is the last index of its
+	// entries that was passed on to this member.
 	leadTerm raft.Term
 	leader   raft.PeerID
 	received raft.Index
-	synced   bool // received is known
+	synced   bool // received is valid for the current leader
 
-	number uint64 // of the last call, in either direction
+	number uint64 // the number of the last call, in either direction
 	served []*served
 	calls  map[uint64]*call
 	peers  map[raft.PeerID]*peer
 	out    Output
 }
 
-// New returns the bridge of a member. It fails if the member's id is not made of its address.
+// New returns the bridge of a member. It fails if the member's id is not derived from its address.
 func New(o Options) (*Bridge, error) {
 	self, err := wire.FormatPeer(raft.Peer{ID: o.Member.ID, Addr: o.Addr})
 	if err != nil {
@@ -87,7 +89,7 @@ func New(o Options) (*Bridge, error) {
 	return &Bridge{o: o, self: self, calls: map[uint64]*call{}, peers: map[raft.PeerID]*peer{}}, nil
 }
 
-// Take returns what has to be done since the last call.
+// Take returns the output that has accumulated since the last Take.
 func (b *Bridge) Take() Output {
 	out := b.out
 	b.out = Output{}
@@ -111,8 +113,8 @@ func (b *Bridge) nextNumber() uint64 {
 	return b.number
 }
 
-// Send takes a message of this member: an answer to open calls, or a reason for a new one. What
-// sofa-jraft has no word for is dropped.
+// Send translates a message from this member, either into responses to open calls or into a new call. It drops
+// messages that have no equivalent in sofa-jraft.
 func (b *Bridge) Send(now time.Duration, addr string, m *raft.Message) {
 	b.now = now
 	if v, ok := m.Body.(*message.RequestVote); !ok || !v.Pre { // a pre-vote names the next term
@@ -134,7 +136,8 @@ func (b *Bridge) Send(now time.Duration, addr string, m *raft.Message) {
 	}
 }
 
-// Tick does what is due. It must be called at [Bridge.Deadline], and may be called at any time.
+// Tick handles the open calls whose deadlines have passed. It must be called at [Bridge.Deadline], and may be called
+// at any time.
 func (b *Bridge) Tick(now time.Duration) {
 	b.now = now
 	for _, s := range b.served {
@@ -145,7 +148,7 @@ func (b *Bridge) Tick(now time.Duration) {
 	b.dropAnswered()
 }
 
-// Deadline returns when the next Tick is needed; false: not before something else happens.
+// Deadline returns when the next Tick is needed. It returns false if no open call has a deadline.
 func (b *Bridge) Deadline() (at time.Duration, ok bool) {
 	for _, s := range b.served {
 		if s.until != never && (!ok || s.until < at) {

@@ -9,50 +9,51 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// overtaken is how long a request waits for the one before it. gRPC serves each call in a
-// goroutine of its own, so one request in some dozens overtakes another. To reject it would cost
-// the leader a probe, and all requests in flight.
+// overtaken is how long an out-of-order AppendEntries waits for its predecessor. gRPC serves each call in its own
+// goroutine, so about one request in a few dozen overtakes another. Rejecting it would cost the leader a probe, and
+// all requests in flight.
 const overtaken = 100 * time.Millisecond
 
-// patience is how long a call may wait for this member. sofa-jraft gives up after 5 s.
+// patience is how long an incoming call waits for this member's reply. It is shorter than sofa-jraft's timeout of 5
+// s.
 const patience = 4 * time.Second
 
-// served is a call of another member that has no answer yet.
+// served is an incoming call from another member that has not been answered yet.
 type served struct {
 	id     uint64
 	from   raft.Peer
 	term   raft.Term
-	number uint64 // repeated in this member's reply, where there is room for it
-	// respond makes the answer that has no more than these.
+	number uint64 // matches this member's reply to the call, for replies that echo a number
+	// respond builds a response of the right type for this call, with only these fields set.
 	respond  func(term raft.Term, ok bool, e *wire.Error) wire.Message
 	answered bool
 
 	until time.Duration
-	due   func(*Bridge) // called then
+	due   func(*Bridge) // called when the deadline until has passed
 
 	kind      kind
-	pre       bool                   // of a vote
-	prev      raft.Index             // of an append or a heartbeat: the entry before its entries
-	last      raft.Index             // likewise: the last of them
-	overtakes bool                   // it waits for the request before it
-	rejected  *int64                 // of a heartbeat: the last index on which the logs may agree
-	snapshot  raft.SnapshotMeta      // of an install; zero: it is being fetched
-	body      *message.AppendEntries // what this member has not acknowledged yet
+	pre       bool                   // for a vote: it is a pre-vote
+	prev      raft.Index             // for an append or a heartbeat: the index before its entries
+	last      raft.Index             // for an append or a heartbeat: the index of its last entry, or prev
+	overtakes bool                   // the request arrived out of order, and waits for its predecessor
+	rejected  *int64                 // for a rejected heartbeat: the last index at which the logs may match
+	snapshot  raft.SnapshotMeta      // for an install: the snapshot, or zero while it is being fetched
+	body      *message.AppendEntries // the entries that this member has not acknowledged yet
 }
 
-// kind is what a call asks for.
+// kind is the type of an incoming call.
 type kind uint8
 
 const (
 	other kind = iota
 	vote
-	entries // or a probe
+	entries // an AppendEntries with entries, or a probe
 	heartbeat
 	install
 	read
 )
 
-// answer answers a call, once.
+// answer responds to s, unless s has already been answered.
 func (b *Bridge) answer(s *served, response wire.Message) {
 	if !s.answered {
 		s.answered = true
@@ -69,7 +70,7 @@ func (b *Bridge) Cancel(id uint64) {
 	b.served = slices.DeleteFunc(b.served, func(s *served) bool { return s.id == id })
 }
 
-// noteTerm notes the term of this member. What leaders of earlier terms ask is refused.
+// noteTerm records this member's term, and rejects the open calls of leaders from earlier terms.
 func (b *Bridge) noteTerm(term raft.Term) {
 	if term <= b.term {
 		return
@@ -83,7 +84,7 @@ func (b *Bridge) noteTerm(term raft.Term) {
 	b.dropAnswered()
 }
 
-// Serve takes a call of another member. The id is the caller's; an [Answer] has it.
+// Serve handles a call from another member. The caller chooses id, which identifies the call's [Answer].
 func (b *Bridge) Serve(now time.Duration, id uint64, request wire.Message) {
 	b.now = now
 	s := &served{id: id, number: b.nextNumber(), until: now + patience}
@@ -130,7 +131,7 @@ func response(term raft.Term, ok bool, e *wire.Error) wire.Message {
 	return &wire.Response{Term: int64(term), Success: ok, Error: e}
 }
 
-// identify sets who asks, and in which term.
+// identify parses the sender and the term of a call into s.
 func (s *served) identify(server string, term int64) (err error) {
 	if s.from, err = wire.ParsePeer(server); err != nil {
 		return err
@@ -141,9 +142,9 @@ func (s *served) identify(server string, term int64) (err error) {
 	return err
 }
 
-// serveVote asks this member for its vote. sofa-jraft does not say when a leader wants a
-// successor, and gives votes whether or not there is a leader. So a vote here does not depend on
-// that either; a pre-vote does.
+// serveVote passes a vote request to this member. sofa-jraft does not mark the requests of a leadership transfer, and
+// grants votes whether or not there is a leader. So every real vote is treated as a transfer, which ignores a current
+// leader. A pre-vote is not.
 func (b *Bridge) serveVote(s *served, r *wire.RequestVoteRequest) error {
 	last, err := wire.ParseLogID(r.LastLogTerm, r.LastLogIndex)
 	if err == nil {
@@ -153,7 +154,7 @@ func (b *Bridge) serveVote(s *served, r *wire.RequestVoteRequest) error {
 		return err
 	}
 	s.kind, s.pre = vote, r.PreVote
-	s.until = b.now + b.o.ElectionTimeout/3 // this member may well stay silent
+	s.until = b.now + b.o.ElectionTimeout/3 // a short deadline, because this member may ignore the request
 	s.due = func(b *Bridge) { b.answer(s, s.respond(b.term, false, nil)) }
 	b.deliver(s.from.ID, s.term, &message.RequestVote{
 		Pre: r.PreVote, Transfer: !r.PreVote, Last: last, Addr: s.from.Addr,
@@ -170,17 +171,18 @@ func (b *Bridge) answerVote(m *raft.Message, r *message.RequestVoteReply) {
 	b.dropAnswered()
 }
 
-// No call may use up the terms. These are the limits of the core, see authority.go there.
+// These limits keep a call from exhausting the range of terms. They are the same as in package core.
 const (
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
-// leads notes that the caller leads its term. If it can't, the call is answered.
+// leads records the sender of s as the leader of its term. If the sender can't be that leader, leads rejects the call
+// and returns false.
 //
-// Two members may believe that they lead one term: sofa-jraft 1.4.0 asks for votes before its own
-// is durable, and may forget it. This member must not see the second one. The answer ends that
-// term, as the answer of a member of sofa-jraft would.
+// Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote
+// is durable, and may forget it. This member must not see the second leader. The rejection carries a higher term,
+// which ends the disputed term, as a member of sofa-jraft would.
 func (b *Bridge) leads(s *served) bool {
 	switch latest := max(b.term, b.leadTerm); {
 	case s.term > max(latest, enoughTerms)+maxTermStep:
@@ -241,19 +243,20 @@ func (b *Bridge) serveAppend(s *served, r *wire.AppendEntriesRequest) error {
 	return nil
 }
 
-// probe returns the number by which the rejection of a request is recognized.
+// probe returns the probe number that matches this member's rejection to s.
 func (s *served) probe() uint32 { return uint32(s.number) | 1<<31 }
 
-// passAppend passes a request on, and then those that it had overtaken.
+// passAppend delivers a request to this member, and then any out-of-order requests that were waiting for it.
 func (b *Bridge) passAppend(s *served, body *message.AppendEntries) {
 	if s.kind == heartbeat {
-		// The first message brings the commit index, the second the answer, which waits for no disk.
+		// The AppendEntries delivers the commit index. The Heartbeat produces the reply, which does not wait for the
+		// disk.
 		b.deliver(s.from.ID, s.term, body)
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Round: s.number, Addr: s.from.Addr})
 		b.repeatInstalls(s.from.ID, s.term)
 		return
 	}
-	if !b.synced { // a member that joins does not know where the leader is
+	if !b.synced { // a joining member learns the leader's address from a heartbeat
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Addr: s.from.Addr})
 	}
 	b.deliver(s.from.ID, s.term, body)
@@ -286,9 +289,9 @@ func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 	b.dropAnswered()
 }
 
-// passRest passes on the entries after the one that this member has acknowledged. It takes none if
-// they begin before its log, and expects the leader to go on from there. But a leader in Java would
-// repeat the same request.
+// passRest delivers the entries of s after index match, which this member has acknowledged. The member accepts none
+// of a request's entries if they begin before its log, and expects the leader to continue after match. But a Java
+// leader would repeat the same request.
 func (b *Bridge) passRest(s *served, match raft.Index) {
 	n := match - s.prev
 	rest := *s.body
@@ -314,8 +317,8 @@ func (b *Bridge) answerHeartbeat(m *raft.Message, r *message.HeartbeatReply) {
 	b.dropAnswered()
 }
 
-// serveTimeoutNow passes the request on. This member first asks whether it would be elected, so
-// the leader is not deposed by the answer.
+// serveTimeoutNow passes the request to this member. The response has the leader's own term, so it does not depose
+// the leader: the member first checks with a pre-vote that it would win.
 func (b *Bridge) serveTimeoutNow(s *served, r *wire.TimeoutNowRequest) error {
 	if err := s.identify(r.Server, r.Term); err != nil {
 		return err
@@ -346,8 +349,8 @@ func (b *Bridge) serveRead(s *served, r *wire.ReadIndexRequest) error {
 	return nil
 }
 
-// answerRead answers the question, and all before it of the same follower: the leader replaces a
-// question that still waits by a newer one.
+// answerRead answers a read index request, and all earlier ones from the same follower, because the leader replaces a
+// waiting request with a newer one.
 func (b *Bridge) answerRead(m *raft.Message, r *message.ReadIndexReply) {
 	for _, s := range b.served {
 		switch {

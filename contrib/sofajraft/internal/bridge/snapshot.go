@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The leader names a snapshot with one call, which is answered when the follower has installed it.
-// Our members name it again with each heartbeat, and report the progress. So the snapshot is
-// fetched before this member hears of it, and then it is told with each heartbeat of the leader.
+// A sofa-jraft leader announces a snapshot with one call, which is answered once the follower has installed it. A
+// leader of this library repeats the announcement with each heartbeat, and gets progress reports. So the bridge first
+// fetches the snapshot, and then announces it to this member with each of the leader's heartbeats.
 
 const never = time.Duration(math.MaxInt64)
 
@@ -37,8 +37,8 @@ func (b *Bridge) serveInstall(s *served, r *wire.InstallSnapshotRequest) error {
 	return nil
 }
 
-// Fetched reports that the snapshot of a [Fetch] is here, as this member's own protocol describes
-// it, or why it is not.
+// Fetched reports the result of a [Fetch]. meta describes the downloaded snapshot in this library's format, unless
+// err is not nil.
 func (b *Bridge) Fetched(now time.Duration, id uint64, meta raft.SnapshotMeta, err error) {
 	b.now = now
 	for _, s := range b.served {
@@ -54,8 +54,8 @@ func (b *Bridge) Fetched(now time.Duration, id uint64, meta raft.SnapshotMeta, e
 	b.dropAnswered()
 }
 
-// repeatInstalls names the leader's snapshot to this member, if it is here. It is called with each
-// heartbeat of that leader: this member must not hear a leader that is gone.
+// repeatInstalls announces the leader's snapshot to this member, once it has been fetched. It is called for each
+// heartbeat of that leader, and not on a timer, so that a dead leader does not appear alive.
 func (b *Bridge) repeatInstalls(leader raft.PeerID, term raft.Term) {
 	for _, s := range b.served {
 		if s.kind == install && s.from.ID == leader && s.term == term && s.snapshot.Last.Index > 0 {
@@ -73,8 +73,8 @@ func (b *Bridge) answerInstall(m *raft.Message, r *message.InstallSnapshotReply)
 	b.dropAnswered()
 }
 
-// askInstall calls a follower, unless it is installing that snapshot already. Then this member is
-// told how much of it the follower has fetched.
+// askInstall sends InstallSnapshot to a follower. If the follower is already installing that snapshot, it reports the
+// follower's progress to this member instead.
 func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 	p, last := b.peer(c.to, c.term), m.Meta.Last
 	if p.installing == last {
@@ -83,7 +83,7 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 		})
 		return
 	}
-	if p.failed == last { // only now, so that a follower that always fails does not keep both busy
+	if p.failed == last { // the failure is reported only now, so that repeated failures don't become a busy loop
 		p.failed = raft.LogID{}
 		b.deliver(c.to, c.term, &message.InstallSnapshotReply{
 			Last: last, Failed: true, Incarnation: message.ForeignIncarnation,
@@ -123,8 +123,7 @@ func (b *Bridge) installReturned(c *call, last raft.LogID, response wire.Message
 	}
 }
 
-// FetchedBy reports that a follower has fetched so many more bytes of the snapshot that it
-// installs.
+// FetchedBy reports that a follower has fetched that many more bytes of the snapshot whose last entry is last.
 func (b *Bridge) FetchedBy(last raft.LogID, bytes int) {
 	for _, p := range b.peers {
 		if p.installing == last {

@@ -1,23 +1,23 @@
 package wire
 
-// The requests of CliService. Field 1 is always the group.
+// This file has the requests and responses of sofa-jraft's CliService. Field 1 of each request is the group.
 
-// LeaderRequest is GetLeaderRequest.
+// LeaderRequest asks which member leads. sofa-jraft calls it GetLeaderRequest.
 type LeaderRequest struct{ Group, Peer string }
 
-// LeaderResponse is the answer.
+// LeaderResponse is the response to a [LeaderRequest].
 type LeaderResponse struct {
 	Leader string
 	Error  *Error
 }
 
-// PeersRequest is GetPeersRequest.
+// PeersRequest asks for the members of a group. sofa-jraft calls it GetPeersRequest.
 type PeersRequest struct {
 	Group, Leader string
 	OnlyAlive     *bool
 }
 
-// PeersResponse is the answer.
+// PeersResponse is the response to a [PeersRequest].
 type PeersResponse struct {
 	Peers, Learners []string
 	Error           *Error
@@ -32,7 +32,8 @@ type AddPeerRequest struct{ OnePeer }
 // RemovePeerRequest asks for the removal of a voter.
 type RemovePeerRequest struct{ OnePeer }
 
-// TransferRequest is TransferLeaderRequest. Without a peer the leader chooses one.
+// TransferRequest asks for a leadership transfer. If Peer is empty, the leader chooses the target. sofa-jraft calls
+// it TransferLeaderRequest.
 type TransferRequest struct{ OnePeer }
 
 // PeerList has the fields of a request about several peers.
@@ -41,7 +42,7 @@ type PeerList struct {
 	Peers         []string
 }
 
-// ChangePeersRequest names all voters. The learners are dropped.
+// ChangePeersRequest replaces all voters, and removes all learners.
 type ChangePeersRequest struct{ PeerList }
 
 // AddLearnersRequest asks for more learners.
@@ -50,10 +51,10 @@ type AddLearnersRequest struct{ PeerList }
 // RemoveLearnersRequest asks for the removal of learners.
 type RemoveLearnersRequest struct{ PeerList }
 
-// ResetLearnersRequest names all learners.
+// ResetLearnersRequest replaces all learners.
 type ResetLearnersRequest struct{ PeerList }
 
-// ChangeResponse is the answer to a change of the membership, when it is done.
+// ChangeResponse is the response to a membership change. It is sent when the change is complete.
 type ChangeResponse struct {
 	Old, New []string
 	Error    *Error

@@ -11,25 +11,25 @@ import (
 // ErrMalformed is wrapped by the errors of [Decode].
 var ErrMalformed = errors.New("malformed message of sofa-jraft")
 
-// Message is a message of sofa-jraft. Its only method names all fields once, in the order in which
-// they are written, for encoding and for decoding.
+// Message is a protobuf message of sofa-jraft. Its method fields visits all fields in wire order, and is used for
+// both encoding and decoding.
 type Message interface{ fields(c *coder) }
 
-// coder writes the fields of a message or, if it decodes, reads the one field that was just parsed.
+// coder encodes all fields of a message or, if decodes is set, stores the one field that was just parsed.
 type coder struct {
 	decodes bool
 	out     []byte
 
-	number protowire.Number // of the parsed field
+	number protowire.Number // the number of the field that was just parsed
 	kind   protowire.Type
 	varint uint64
 	bytes  []byte
 	err    error
 
-	required, seen uint64 // fields, as bits
+	required, seen uint64 // bit sets of field numbers
 }
 
-// Encode returns the encoding of m: proto2, with all required fields, also zero ones.
+// Encode returns the proto2 encoding of m. It includes all required fields, even those that are zero.
 func Encode(m Message) []byte {
 	c := coder{}
 	m.fields(&c)
@@ -62,7 +62,7 @@ func Decode(b []byte, m Message) error {
 			return fmt.Errorf("%w: %T: field %d: %w", ErrMalformed, m, number, c.err)
 		}
 	}
-	if c.number = 0; c.required == 0 { // an empty message: find out what it lacks
+	if c.number = 0; c.required == 0 { // no field was parsed, so visit the fields once to learn which are required
 		m.fields(&c)
 	}
 	if lacks := c.required &^ c.seen; lacks != 0 {
@@ -160,7 +160,7 @@ func (c *coder) optString(n protowire.Number, v *string) {
 	}
 }
 
-// optBytes leaves out nil, and nothing else: for sofa-jraft empty bytes are not the same.
+// optBytes omits a nil slice, but encodes an empty one, because sofa-jraft distinguishes the two.
 func (c *coder) optBytes(n protowire.Number, v *[]byte) {
 	if c.decodes && c.parsed(n, protowire.BytesType) {
 		*v = c.bytes[:len(c.bytes):len(c.bytes)]
@@ -206,7 +206,7 @@ func (c *coder) message(n protowire.Number, v Message) {
 	}
 }
 
-// optional codes an optional message: absent if *v is nil.
+// optional encodes or decodes an optional message, which is absent if *v is nil.
 func optional[T any, M interface {
 	*T
 	Message
@@ -219,7 +219,7 @@ func optional[T any, M interface {
 	}
 }
 
-// repeated codes a list of messages.
+// repeated encodes or decodes a list of messages.
 func repeated[T any, M interface {
 	*T
 	Message

@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrUntranslatable is wrapped by errors about entries that the other side can't have. A follower
-// of sofa-jraft that gets one answers no others, so it must not leave.
+// ErrUntranslatable is wrapped by errors about entries that sofa-jraft can't represent. Such an entry must never be
+// sent, because a sofa-jraft follower that receives one stops answering entries.
 var ErrUntranslatable = errors.New("entry can't be translated")
 
-// maxNumber is above every term and index, as in package transport.
+// maxNumber is an upper bound on terms and indexes, as in package transport.
 const maxNumber = 1 << 62
 
 // ParseLogID checks a term and an index of sofa-jraft.
@@ -23,7 +23,8 @@ func ParseLogID(term, index int64) (raft.LogID, error) {
 	return raft.LogID{Term: raft.Term(term), Index: raft.Index(index)}, nil
 }
 
-// FormatEntries adds entries to a request. Its Data is then not nil, so it is no heartbeat.
+// FormatEntries adds entries to a request. It always makes r.Data non-nil, so that the request is not taken for a
+// heartbeat.
 func FormatEntries(r *AppendEntriesRequest, entries []raft.Entry) error {
 	bytes := 0
 	for i := range entries {

@@ -32,7 +32,7 @@ const (
 // connection.
 type PingRequest struct{ SentMS int64 }
 
-// Error is the answer to some requests, and a part of the others. Its name there is ErrorResponse.
+// Error is the response to some requests, and a field of the other responses. sofa-jraft calls it ErrorResponse.
 type Error struct {
 	Code Code
 	Text string
@@ -40,25 +40,26 @@ type Error struct {
 
 // RequestVoteRequest asks for a vote or a pre-vote.
 type RequestVoteRequest struct {
-	Group, Server, Peer             string // Server asks Peer
+	Group, Server, Peer             string // Server is the sender, and Peer the receiver
 	Term, LastLogTerm, LastLogIndex int64
 	PreVote                         bool
 }
 
-// RequestVoteResponse has the term of the voter.
+// RequestVoteResponse is the response to a [RequestVoteRequest]. Term is the voter's term.
 type RequestVoteResponse struct {
 	Term    int64
 	Granted bool
 	Error   *Error
 }
 
-// AppendEntriesRequest without entries is a heartbeat if Data is nil, and a probe if it is empty.
+// AppendEntriesRequest replicates entries. Without entries, it is a heartbeat if Data is nil, and a probe if Data is
+// empty but not nil.
 type AppendEntriesRequest struct {
 	Group, Server, Peer             string
 	Term, PrevLogTerm, PrevLogIndex int64
 	Entries                         []EntryMeta
 	Committed                       int64
-	Data                            []byte // of all entries, one after the other
+	Data                            []byte // the concatenated data of all entries
 }
 
 // EntryMeta describes an entry.
@@ -72,7 +73,7 @@ type EntryMeta struct {
 	Learners, OldLearners []string
 }
 
-// AppendEntriesResponse has the term of the follower.
+// AppendEntriesResponse is the response to an [AppendEntriesRequest]. Term is the follower's term.
 type AppendEntriesResponse struct {
 	Term         int64
 	Success      bool
@@ -115,7 +116,7 @@ type GetFileRequest struct {
 	ReadPartly    *bool
 }
 
-// GetFileResponse has -1 in Read with the last part of a file.
+// GetFileResponse carries a part of a file. Read is -1 for the last part.
 type GetFileResponse struct {
 	EOF   bool
 	Data  []byte
@@ -138,7 +139,7 @@ type File struct {
 	Meta *FileMeta
 }
 
-// FileMeta is what a state machine says of a file.
+// FileMeta is the metadata that a Java state machine attaches to a snapshot file.
 type FileMeta struct {
 	User     []byte
 	Source   *int64
@@ -150,10 +151,10 @@ type ReadIndexRequest struct {
 	Group, Server string
 	Contexts      [][]byte
 	Peer          string
-	ReadOnly      *int64 // 1: a lease is enough
+	ReadOnly      *int64 // 1 allows a lease read
 }
 
-// ReadIndexResponse is the answer.
+// ReadIndexResponse is the response to a [ReadIndexRequest].
 type ReadIndexResponse struct {
 	Index   int64
 	Success bool
@@ -163,7 +164,7 @@ type ReadIndexResponse struct {
 func (m *PingRequest) fields(c *coder) {
 	if !c.decodes {
 		c.putVarint(1, uint64(m.SentMS))
-	} else if c.parsed(1, protowire.VarintType) { // sofa-jraft takes a ping without the time
+	} else if c.parsed(1, protowire.VarintType) { // not required, because sofa-jraft accepts a ping without the time
 		m.SentMS = int64(c.varint)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A call's path is the Java class of its request, and /_call.
+// The gRPC path of a call is the Java class name of its request, followed by /_call.
 const (
 	memberPrefix = "/com.alipay.sofa.jraft.rpc.RpcRequests$"
 	cliPrefix    = "/com.alipay.sofa.jraft.rpc.CliRequests$"
@@ -56,7 +56,7 @@ var (
 	TakeSnapshot   = method[SnapshotRequest, Error](cliPrefix, "SnapshotRequest")
 )
 
-// Methods has all of them, by path.
+// Methods maps each gRPC path to its Method.
 var Methods = byPath(Ping, RequestVote, AppendEntries, InstallSnapshot, GetFile, TimeoutNow,
 	ReadIndex, GetLeader, GetPeers, AddPeer, RemovePeer, ChangePeers, AddLearners, RemoveLearners,
 	ResetLearners, TransferLeader, TakeSnapshot)
@@ -90,7 +90,7 @@ func (m *Method) Refuse(code Code, text string) Message {
 	return response.Interface().(Message)
 }
 
-// ErrorOf returns the error in a response; nil: there is none.
+// ErrorOf returns the error in a response, or nil if there is none.
 func ErrorOf(response Message) *Error {
 	e, ok := response.(*Error)
 	if !ok {

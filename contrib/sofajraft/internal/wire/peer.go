@@ -10,11 +10,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A sofa-jraft peer is "host:port", "host:port:idx", "host:port::priority" or
-// "host:port:idx:priority". Its id here is "host_port" or "host_port_idx", because ours have no
-// colon. Its priorities -1, 0 and n are 0, NeverLeader and n here.
+// A sofa-jraft peer is written as "host:port", "host:port:idx", "host:port::priority" or "host:port:idx:priority".
+// Its id in this library is "host_port" or "host_port_idx", because peer ids can't contain a colon. The sofa-jraft
+// priorities -1, 0 and n map to 0, NeverLeader and n.
 
-// ErrPeer is wrapped by errors about peers that the other side can't have.
+// ErrPeer is wrapped by errors about peers that one of the two libraries can't represent.
 var ErrPeer = errors.New("invalid peer")
 
 // ParsePeer reads a peer of sofa-jraft.
@@ -52,7 +52,7 @@ func ParsePeer(s string) (raft.Peer, error) {
 	return p, nil
 }
 
-// FormatPeer is the inverse of [ParsePeer]. It fails unless the id is made of the address.
+// FormatPeer is the inverse of [ParsePeer]. It fails unless the id is derived from the address.
 func FormatPeer(p raft.Peer) (string, error) {
 	made := strings.ReplaceAll(p.Addr, ":", "_")
 	idx, ok := strings.CutPrefix(string(p.ID), made)
@@ -109,8 +109,8 @@ func FormatPeers(list []raft.Peer) (texts []string, err error) {
 	return texts, nil
 }
 
-// ParseConfiguration makes a configuration of sofa-jraft's lists. If nobody in it may lead, which
-// sofa-jraft allows, the priorities count as not set.
+// ParseConfiguration builds a configuration from sofa-jraft's lists of peers. If no voter may lead, which sofa-jraft
+// allows, the priorities are ignored.
 func ParseConfiguration(peers, oldPeers, learners []string) (raft.Configuration, error) {
 	var c raft.Configuration
 	var errs [3]error
@@ -152,7 +152,7 @@ func ParseMeta(m *SnapshotMeta) (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, err
 	}
 	last, err := ParseLogID(m.LastTerm, m.LastIndex)
-	c.Index = last.Index // which entry had it does not travel
+	c.Index = last.Index // sofa-jraft does not send the index of the configuration
 	return raft.SnapshotMeta{Last: last, State: last.Index, Configuration: c}, err
 }
 
