@@ -21,7 +21,7 @@ func NewProducer(members ...*node.Node) metric.Producer {
 	return bridge.NewMetricProducer(bridge.WithGatherer(r))
 }
 
-// NewHostProducer returns the metrics of a Host. Their number does not grow with its groups.
+// NewHostProducer returns the metrics of a Host. The number of series does not grow with the number of groups.
 func NewHostProducer(h *node.Host) metric.Producer {
 	r := prometheus.NewRegistry()
 	r.MustRegister(raftprom.NewHostCollector(h))

@@ -48,7 +48,7 @@ type clusterCollector struct {
 
 // Collect implements prometheus.Collector.
 func (c *clusterCollector) Collect(out chan<- prometheus.Metric) {
-	h, _ := c.cluster.Health(context.Background()) // it fails only with its context
+	h, _ := c.cluster.Health(context.Background()) // Health fails only if its context ends
 	gauge := func(name string, value float64, labels ...string) {
 		out <- c.metric(name, prometheus.GaugeValue, value, labels...)
 	}

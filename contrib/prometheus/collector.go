@@ -1,6 +1,6 @@
-// Package prometheus exports the metrics of a member to Prometheus. Register a [Collector] for each
-// member, or one [NewHostCollector] for a Host, and serve the registry as usual. Beside it there
-// are rules for alerts (alerts.yml) and a dashboard for Grafana (dashboard.json).
+// Package prometheus exports the metrics of a member to Prometheus. Register a [Collector] for each member, or one
+// [NewHostCollector] for a Host, and serve the registry as usual. The package's directory also has alerting rules
+// (alerts.yml) and a Grafana dashboard (dashboard.json).
 package prometheus
 
 import (
@@ -51,7 +51,7 @@ func (d *descs) Describe(out chan<- *prometheus.Desc) {
 }
 
 func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
-	// Not "cluster": many installations give that label to every target.
+	// The label is not called "cluster", because many installations add that label to every target.
 	own := prometheus.Labels{"raft_cluster": cluster, "group": string(group), "peer": string(id)}
 	d := &descs{own, map[string]*prometheus.Desc{}}
 	describe := d.add
@@ -77,7 +77,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	return d
 }
 
-// The metrics that need more than a line.
+// These metrics have extra labels or are not always exported, so they don't fit into the table values.
 const (
 	logRoom         = "jraft_log_room_bytes"
 	problem         = "jraft_problem"
@@ -92,7 +92,7 @@ const (
 	finding         = "jraft_finding"
 )
 
-// values are the metrics that are one number.
+// values lists the gauges and counters that always have exactly one series.
 var values = []struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -195,7 +195,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	c.collectHealth(out)
 }
 
-// collectWork sends the durations, the failed commands and the room.
+// collectWork sends the duration histograms, the counts of failed commands, and the free space of the log.
 func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
 	for i := range durations {
 		h := durations[i].histogram(m)
@@ -224,7 +224,7 @@ func (c *Collector) collectHealth(out chan<- prometheus.Metric) {
 		send(canCommit, number(h.CanCommit))
 		send(spareVoters, float64(h.Spare))
 	}
-	series := map[[2]string]bool{} // findings may differ in their texts alone
+	series := map[[2]string]bool{} // removes duplicates: two findings may differ only in their text
 	for _, f := range slices.Concat(h.Problems, h.Warnings) {
 		series[[2]string{string(f.Member), f.Kind}] = true
 	}

@@ -11,9 +11,9 @@ import (
 // NewHostCollector returns the collector of a Host. The number of its series does not grow with the
 // number of groups, and a scrape wakes none of them.
 //
-// What can be added up has the same name as for one member, and the label group="*": durations,
-// counters, pending work, findings. So the same alerts and panels apply. The metrics jraft_host_*
-// are its own. To watch a few groups closely, register a [Collector] for each as well.
+// Metrics that can be summed over groups (durations, counters, pending work and findings) have the same names as for
+// one member, with the label group="*". So the same alerts and panels apply. The metrics jraft_host_* exist only for
+// a Host. To watch a few groups closely, register a [Collector] for each as well.
 func NewHostCollector(h *node.Host) prometheus.Collector {
 	s := h.Status()
 	c := &hostCollector{h, newDescs(s.Cluster, "*", s.ID)}
@@ -39,7 +39,7 @@ const (
 	hostLiveLog  = "jraft_host_live_log_bytes"
 )
 
-// sums are the values that a Host has for all its members together.
+// sums names the metrics of the table values that a Host exports as a sum over all its members.
 var sums = []string{
 	"jraft_pending_bytes", "jraft_pending_reads", "jraft_elections_total",
 	"jraft_leader_changes_total", "jraft_applied_bytes_total",

@@ -1,4 +1,3 @@
-// Package check tests the alerts and the dashboard with the query engine of Prometheus, on the
-// metrics of groups that have the faults in question. It is a module of its own, so that nobody
-// else needs that engine.
+// Package check tests the alerts and the dashboard with the query engine of Prometheus, on the metrics of groups with
+// injected faults. It is a separate module, so that importers don't depend on that engine.
 package check
