@@ -93,7 +93,7 @@ var hostScripted = []mutant{
 	{"on a host, a bad write joins the batch", "internal/engine/shard/batch.go", [][2]string{
 		{"admitted := s.Admit(b.Writes, ", "admitted := s.Admit(nil, "}}},
 	{"on a host, half a move replaces the log", "logmanager/shared_replay.go", [][2]string{
-		{"s.move = move{} // it was not closed", "if s.move.group != nil {\n\t\ts.finishMove()\n\t}"}}},
+		{"s.move = move{}", "if s.move.group != nil {\n\t\ts.finishMove()\n\t}"}}},
 	{"on a host, a removal is not written", "logmanager/shared_remove.go", [][2]string{
 		{"if err := s.reserve(0, removeBytes(id, string(note))); err != nil {",
 			"if err := error(nil); err != nil {"},
