@@ -69,10 +69,10 @@ type preparer struct {
 	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
 	// failures is logged.
 	failing bool
-	// seen is the value of stream.durable at the last call of followWithMark.
-	seen uint64
-	// marked is the value of stream.durable at the last attempt to raise the watermark.
-	marked uint64
+	// durableAtProbe is the value of stream.durable at the last call of raiseMarkIfIdle.
+	durableAtProbe uint64
+	// durableAtRaise is the value of stream.durable at the last attempt to raise the watermark.
+	durableAtRaise uint64
 }
 
 // notify wakes prepareLoop, if it runs, after a new segment has been started or old segments have become removable.
@@ -110,12 +110,12 @@ func (s *stream) prepareLoop() {
 			return
 		case <-s.preparer.wake:
 		case <-probe.C:
-			s.followWithMark()
+			s.raiseMarkIfIdle()
 		}
 		for s.prepareSome() {
 			select {
 			case <-probe.C:
-				s.followWithMark()
+				s.raiseMarkIfIdle()
 			default:
 			}
 		}
@@ -124,7 +124,7 @@ func (s *stream) prepareLoop() {
 
 // prepareSome does one step of [Segments.Prepare], and reports whether more work is left.
 func (s *stream) prepareSome() (more bool) {
-	removal := s.retired.remove(s.files, s.dir, s.names, &s.spares)
+	removal := s.retired.remove(s.files, s.dir, s.dirHandle, &s.spares)
 	more, err := s.spares.prepare()
 	err = errors.Join(removal, err)
 	if err != nil && !s.preparer.failing && !errors.Is(err, raft.ErrStopped) {

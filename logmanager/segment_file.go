@@ -15,15 +15,15 @@ import (
 
 // segment is one file of the log.
 type segment struct {
-	number uint64
-	salt   uint32 // mixed into the checksums of batch headers; see batch
-	name   string // the path
-	size   int64
-	start  uint64 // the offset in the stream: the total size of earlier segments since the log was opened
-	filled int64  // the end of the blocks that have been written; later space is only allocated
-	file   vfs.File
-	opened bool // the segment's opening batch has been added
-	stale  bool // the file is reused: old bytes may follow the last batch
+	number     uint64
+	salt       uint32 // mixed into the checksums of batch headers; see batch
+	name       string // the path
+	size       int64
+	start      uint64 // the offset in the stream: the total size of earlier segments since the log was opened
+	filled     int64  // the end of the blocks that have been written; later space is only allocated
+	file       vfs.File
+	hasOpening bool // the segment's opening batch has been added
+	stale      bool // the file is reused: old bytes may follow the last batch
 
 	uncached atomic.Bool // the segment was opened for direct I/O
 
@@ -75,15 +75,15 @@ func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 // Invariant: a file named log-N.seg has a durable header. Its space without batches is allocated, and contains zeros
 // or, in a reused file, old bytes.
 type segmentMaker struct {
-	files       vfs.FS
-	dir         string
-	names       vfs.Dir // the open handle of dir
-	who         identity
-	salt        uint64 // see SegmentOptions
-	first, most int64  // FirstSegmentBytes and MaxSegmentBytes
-	next        uint64 // number of the next segment
-	size        int64  // planned size of the next segment
-	version     uint32
+	files              vfs.FS
+	dir                string
+	dirHandle          vfs.Dir // the open handle of dir
+	owner              identity
+	salt               uint64 // see SegmentOptions
+	firstSize, maxSize int64  // FirstSegmentBytes and MaxSegmentBytes
+	next               uint64 // number of the next segment
+	size               int64  // planned size of the next segment
+	version            uint32
 }
 
 // fillBytes is how much of a spare segment is zeroed and synced at once. It bounds how long a concurrent write must
@@ -93,7 +93,7 @@ const fillBytes = 512 << 10
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
 // at least atLeast bytes.
 func (m *segmentMaker) create(atLeast int64) (*segment, error) {
-	for size := m.fits(atLeast); ; size = max(size/2, atLeast) {
+	for size := m.affordableSize(atLeast); ; size = max(size/2, atLeast) {
 		s, err := m.createWith(size)
 		if err == nil || size <= atLeast || !errors.Is(err, vfs.ErrNoSpace) {
 			return s, err
@@ -101,11 +101,11 @@ func (m *segmentMaker) create(atLeast int64) (*segment, error) {
 	}
 }
 
-// fits returns the size for the next segment. Unless the segment would be very small, it leaves three quarters of the
+// affordableSize returns the size for the next segment. Unless the segment would be very small, it leaves three quarters of the
 // free space for snapshots, which are needed to remove older segments.
-func (m *segmentMaker) fits(atLeast int64) int64 {
+func (m *segmentMaker) affordableSize(atLeast int64) int64 {
 	size, free := m.size, m.free()
-	return max(min(size, max(free/4, m.first), max(free, atLeast)), atLeast)
+	return max(min(size, max(free/4, m.firstSize), max(free, atLeast)), atLeast)
 }
 
 // free returns the free disk space, or math.MaxInt64 if it is unknown.
@@ -137,7 +137,7 @@ func (m *segmentMaker) createWith(size int64) (*segment, error) {
 }
 
 func (m *segmentMaker) writeHead(s *segment) error {
-	if _, err := s.file.WriteAt(encodeSegmentHead(s, m.who, m.version), 0); err != nil {
+	if _, err := s.file.WriteAt(encodeSegmentHead(s, m.owner, m.version), 0); err != nil {
 		return err
 	}
 	return s.file.Sync()
@@ -211,7 +211,7 @@ func (m *segmentMaker) current() string {
 // setNext sets number and size of the segment after s.
 func (m *segmentMaker) setNext(s *segment) {
 	m.next = s.number + 1
-	m.size = min(max(2*s.size, m.first), m.most)
+	m.size = min(max(2*s.size, m.firstSize), m.maxSize)
 }
 
 // retryable wraps err in [ErrAgain] if it reports a temporary lack of resources. Use it only for operations that are

@@ -44,26 +44,26 @@ func (s *stream) recover() error {
 	if err := s.clearStale(); err != nil {
 		return err
 	}
-	if err := s.names.Sync(); err != nil { // the last rename may not be durable
+	if err := s.dirHandle.Sync(); err != nil { // the last rename may not be durable
 		return storageError("sync "+s.dir, err)
 	}
 	return s.raiseMark()
 }
 
-// ending is the end of the stream as found on disk, in the last segment.
-type ending struct {
-	tail int64 // the offset at which the last complete append begins
+// streamEnd is the end of the stream as found on disk, in the last segment.
+type streamEnd struct {
+	lastAppendAt int64 // the offset at which the last complete append begins
 	// data is the last append, as it was verified. Reading it again would be unsafe: after a failed sync, the kernel
 	// may drop it from the page cache at any moment.
 	data []byte
-	// torn is where a trailing incomplete append ends. It equals stream.end if there is no such append.
-	torn int64
+	// tornEnd is where a trailing incomplete append ends. It equals stream.end if there is no such append.
+	tornEnd int64
 }
 
 // replayFrom replays the segments with these numbers. On error, at is the position in numbers of the segment that
 // failed.
-func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
-	w := window{least: scanBytes}
+func (s *stream) replayFrom(numbers []uint64) (last streamEnd, at int, err error) {
+	w := window{minRead: scanBytes}
 	for i, number := range numbers {
 		name := path.Join(s.dir, segmentName(number)+segmentSuffix)
 		seg := &segment{number: number, name: name}
@@ -74,7 +74,7 @@ func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
 		if seg.size, err = seg.file.Size(); err != nil {
 			return last, i, storageError("size of "+name, err)
 		}
-		w.over(seg)
+		w.setSegment(seg)
 		if last, err = s.scan(&w, i == len(numbers)-1); err != nil {
 			return last, i, err
 		}
@@ -83,18 +83,18 @@ func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
 }
 
 // scan replays the batches of one segment, and checks what follows them.
-func (s *stream) scan(w *window, last bool) (end ending, err error) {
+func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 	seg := w.segment
 	b, err := w.read(0, int(min(seg.size, segmentHead)))
 	if err == nil {
-		err = seg.readHead(b, s.who, s.dialect.version)
+		err = seg.readHead(b, s.owner, s.dialect.version)
 	}
 	if err != nil {
 		return end, err
 	}
 	before := s.end
 	s.end = segmentHead
-	end.tail = s.end
+	end.lastAppendAt = s.end
 	var h batch
 	for s.end < seg.size {
 		valid, err := w.head(&h, s.end)
@@ -119,7 +119,7 @@ func (s *stream) scan(w *window, last bool) (end ending, err error) {
 			return end, err
 		}
 		if h.back == 0 {
-			end.tail, end.data = s.end, end.data[:0]
+			end.lastAppendAt, end.data = s.end, end.data[:0]
 		}
 		if last {
 			end.data = append(h.appendTo(end.data, seg.salt), payload...)
@@ -130,7 +130,7 @@ func (s *stream) scan(w *window, last bool) (end ending, err error) {
 	if s.frontRemoved() && s.end == segmentHead && len(s.segments) == 1 {
 		return end, corrupt(seg.name, s.end, "the first segment does not say where the log begins")
 	}
-	end.torn, err = s.checkEnd(w, last, before)
+	end.tornEnd, err = s.checkEnd(w, last, before)
 	return end, err
 }
 
@@ -140,7 +140,7 @@ func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	if h.sequence <= s.mark.newest.sequence {
 		return true
 	}
-	w := window{least: windowBytes, segment: seg}
+	w := window{minRead: windowBytes, segment: seg}
 	for at, next := s.end, *h; next.first() <= h.sequence; {
 		at += batchHead + next.padded()
 		if valid, _ := w.head(&next, at); !valid {
@@ -224,19 +224,19 @@ func withoutZeros(b []byte) int {
 // zeros, because a remnant could later look like the continuation of the next append.
 //
 // A crash during rewriteEnd is harmless, because only the bytes of the incomplete append change.
-func (s *stream) rewriteEnd(last ending) error {
+func (s *stream) rewriteEnd(last streamEnd) error {
 	seg := s.last()
-	if last.torn > s.end {
+	if last.tornEnd > s.end {
 		s.log.Warn("log store: removed the last write, which is incomplete. This is normal after a "+
 			"power loss or a kill; otherwise the disk has lost data that may have been acknowledged",
-			"file", seg.name, "offset", s.end, "bytes", last.torn-s.end, "batch", s.sequence+1)
+			"file", seg.name, "offset", s.end, "bytes", last.tornEnd-s.end, "batch", s.sequence+1)
 	}
-	if last.tail == last.torn {
+	if last.lastAppendAt == last.tornEnd {
 		return nil
 	}
-	if last.torn > s.end || s.sequence > s.mark.newest.sequence {
-		data := append(last.data, make([]byte, last.torn-s.end)...)
-		if _, err := seg.file.WriteAt(data, last.tail); err != nil {
+	if last.tornEnd > s.end || s.sequence > s.mark.newest.sequence {
+		data := append(last.data, make([]byte, last.tornEnd-s.end)...)
+		if _, err := seg.file.WriteAt(data, last.lastAppendAt); err != nil {
 			return storageError("write "+seg.name, err)
 		}
 	}

@@ -28,7 +28,7 @@ func (p *spares) reuse(old *segment) bool {
 		}
 	}()
 	m := &p.maker
-	if p.closed || m.salt == 0 || old.number <= p.purged || old.size != m.fits(0) {
+	if p.closed || m.salt == 0 || old.number <= p.purged || old.size != m.affordableSize(0) {
 		return false
 	}
 	if p.ready != nil {

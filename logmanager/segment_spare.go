@@ -48,7 +48,7 @@ func (p *spares) measure(cause error) {
 	if errors.Is(cause, vfs.ErrNoSpace) {
 		room = 0
 	}
-	if m := &p.maker; room < m.most && vfs.WhyCopiedIn(m.files, m.current()) != "" {
+	if m := &p.maker; room < m.maxSize && vfs.WhyCopiedIn(m.files, m.current()) != "" {
 		p.copyRoom.Store(room)
 	} else {
 		p.copyRoom.Store(math.MaxInt64)
@@ -68,14 +68,14 @@ func (p *spares) prepare() (more bool, err error) {
 		return false, fmt.Errorf("log store: prepare a segment: %w", raft.ErrStopped)
 	}
 	defer func() { p.measure(err) }()
-	if p.ready != nil && p.ready.size < p.maker.size && p.maker.fits(0) >= 2*p.ready.size {
+	if p.ready != nil && p.ready.size < p.maker.size && p.maker.affordableSize(0) >= 2*p.ready.size {
 		if err := p.maker.discard(p.ready); err != nil { // there is now space for a larger spare
 			return false, err
 		}
 		p.ready = nil
 	}
 	if p.ready == nil {
-		p.ready, err = p.maker.create(p.maker.first)
+		p.ready, err = p.maker.create(p.maker.firstSize)
 		return err == nil, err
 	}
 	more, err = p.maker.fill(p.ready)
@@ -116,7 +116,7 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 		}
 		return nil, err
 	}
-	if err := p.maker.names.Sync(); err != nil {
+	if err := p.maker.dirHandle.Sync(); err != nil {
 		return nil, errors.Join(storageError("sync "+p.maker.dir, err), s.file.Close())
 	}
 	p.maker.setNext(s)

@@ -84,14 +84,14 @@ func (s *stream) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
 // reserve ensures that the open batch belongs to the group with this number, and that a record of n bytes fits into
 // both the batch and the last segment.
 func (s *stream) reserve(number uint32, n int) error {
-	if s.head >= 0 {
-		payload := len(s.buf) - s.head - batchHead
+	if s.batchStart >= 0 {
+		payload := len(s.buf) - s.batchStart - batchHead
 		if s.open.group != number || payload > 0 && payload+n > batchBytes {
 			s.endBatch()
 		}
 	}
 	need := int64(n + closeBytes + alignment)
-	if s.head < 0 {
+	if s.batchStart < 0 {
 		need += batchHead
 	}
 	if s.fresh() {
@@ -105,7 +105,7 @@ func (s *stream) reserve(number uint32, n int) error {
 	if s.fresh() {
 		s.content.addOpening()
 	}
-	if s.head < 0 {
+	if s.batchStart < 0 {
 		s.beginBatch(number)
 	}
 	return nil
@@ -135,24 +135,24 @@ func (s *stream) rotate(n int64) error {
 }
 
 func (s *stream) beginBatch(number uint32) {
-	s.head = len(s.buf)
-	s.open = batch{segment: s.last().number, sequence: s.sequence + 1, back: s.back, group: number}
+	s.batchStart = len(s.buf)
+	s.open = batch{segment: s.last().number, sequence: s.sequence + 1, back: s.bufferedBatches, group: number}
 	s.buf = append(s.buf, make([]byte, batchHead)...)
 }
 
 // endBatch completes the open batch, if there is one.
 func (s *stream) endBatch() {
-	if s.head < 0 {
+	if s.batchStart < 0 {
 		return
 	}
-	payload := s.head + batchHead
+	payload := s.batchStart + batchHead
 	s.open.payload = uint32(len(s.buf) - payload)
 	s.buf = append(s.buf, make([]byte, alignment)...)[:payload+int(s.open.padded())]
 	s.open.sum = raft.Checksum(s.buf[payload:])
-	s.open.encode(s.buf[s.head:], s.last().salt)
+	s.open.encode(s.buf[s.batchStart:], s.last().salt)
 	s.sequence++
-	s.back++
-	s.head = -1
+	s.bufferedBatches++
+	s.batchStart = -1
 	s.clean = false
 }
 
@@ -184,7 +184,7 @@ func (s *stream) sync() error {
 	if cap(s.buf) > keepBytes {
 		s.buf = nil
 	}
-	s.back = 0
+	s.bufferedBatches = 0
 	return nil
 }
 

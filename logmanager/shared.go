@@ -37,7 +37,7 @@ type Shared struct {
 	move       move
 	plan       plan
 	purge      purge
-	admitted   map[raft.GroupID]outcome // scratch space for Admit
+	admitted   map[raft.GroupID]projectedLog // scratch space for Admit
 
 	// oldestNeeded is the position in segments of the oldest segment that any group needed at the last retireFront.
 	// It need not be recomputed until a group that needs this segment loses entries.
@@ -94,7 +94,7 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 		visible: map[raft.GroupID]*sharedGroup{}, notes: map[raft.GroupID]string{},
 		byID: map[raft.GroupID]*sharedGroup{}, byNumber: map[uint32]*sharedGroup{},
 		tombstones:   tombstones{notes: map[raft.GroupID]string{}},
-		admitted:     map[raft.GroupID]outcome{},
+		admitted:     map[raft.GroupID]projectedLog{},
 		oldestNeeded: math.MaxInt,
 	}
 	if err := s.init(files, dir, o, d, s); err != nil {
@@ -123,7 +123,7 @@ func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
 	}
-	moves := min(totalSize(s.segments)/8, s.spares.maker.most)
+	moves := min(totalSize(s.segments)/8, s.spares.maker.maxSize)
 	return max(s.roomForMoves()-moves, 0)
 }
 
@@ -188,8 +188,8 @@ func totalSize(segments []*segment) (n int64) {
 	return n
 }
 
-// touch queues g for the next publish.
-func (s *Shared) touch(g *sharedGroup) {
+// markDirty queues g for the next publish.
+func (s *Shared) markDirty(g *sharedGroup) {
 	if !g.dirty {
 		g.dirty = true
 		s.dirty = append(s.dirty, g)
@@ -219,6 +219,6 @@ func (s *Shared) addGroup(number uint32, id raft.GroupID) *sharedGroup {
 	g.number, s.lastNumber = number, max(s.lastNumber, number)
 	s.groups, s.byID[id], s.byNumber[number] = append(s.groups, g), g, g
 	s.tombstones.drop(id)
-	s.touch(g)
+	s.markDirty(g)
 	return g
 }

@@ -17,7 +17,7 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 		w := &batch[i]
 		o, ok := s.admitted[w.Group]
 		if !ok {
-			o = outcomeOf(w.Group, s.byID[w.Group])
+			o = projectLog(w.Group, s.byID[w.Group])
 		}
 		err := o.apply(w, s.dialect)
 		s.admitted[w.Group] = o
@@ -40,24 +40,24 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 	return batch[:n]
 }
 
-// outcome is the state that a group's log would have after some writes. It has just enough detail to validate the
+// projectedLog is the state that a group's log would have after some writes. It has just enough detail to validate the
 // next write.
-type outcome struct {
+type projectedLog struct {
 	term       raft.Term
 	base, last raft.LogID
 	runs       runs  // shared with the group, and clipped so that an append copies it
 	err        error // if not nil, all further writes of the group are rejected
 }
 
-// outcomeOf returns the current state of g, which is nil for a new group.
-func outcomeOf(id raft.GroupID, g *sharedGroup) outcome {
+// projectLog returns the current state of g, which is nil for a new group.
+func projectLog(id raft.GroupID, g *sharedGroup) projectedLog {
 	if g == nil {
-		return outcome{err: id.Validate()}
+		return projectedLog{err: id.Validate()}
 	}
-	return outcome{g.hard.Term, g.base, g.last, slices.Clip(g.runs), g.damage}
+	return projectedLog{g.hard.Term, g.base, g.last, slices.Clip(g.runs), g.damage}
 }
 
-func (o *outcome) apply(w *Write, d *dialect) error {
+func (o *projectedLog) apply(w *Write, d *dialect) error {
 	if w.empty() {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (o *outcome) apply(w *Write, d *dialect) error {
 }
 
 // advance applies w to o. It returns a description of what is invalid in w, or "" if w is valid.
-func (o *outcome) advance(w *Write, maxEntries raft.Index) string {
+func (o *projectedLog) advance(w *Write, maxEntries raft.Index) string {
 	if hs := w.HardState; hs != nil {
 		if hs.Term < o.term || len(hs.Vote) > raft.MaxIDBytes {
 			return fmt.Sprintf("vote for %q in term %d, after term %d", hs.Vote, hs.Term, o.term)
@@ -113,7 +113,7 @@ func (o *outcome) advance(w *Write, maxEntries raft.Index) string {
 	return ""
 }
 
-func (o *outcome) idAt(i raft.Index) raft.LogID {
+func (o *projectedLog) idAt(i raft.Index) raft.LogID {
 	if i == o.base.Index {
 		return o.base
 	}

@@ -29,13 +29,13 @@ func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	}
 	s.log.Warn("log store: a batch is damaged; check the disk",
 		"group", g.id, "file", s.last().name, "offset", s.end)
-	s.lose(g, fmt.Sprintf("batch %d is damaged", h.sequence))
+	s.markLost(g, fmt.Sprintf("batch %d is damaged", h.sequence))
 	s.clean = false
 	return true
 }
 
-// lose marks g's log as lost because of the batch that is being replayed.
-func (s *Shared) lose(g *sharedGroup, why string) {
+// markLost marks g's log as lost because of the batch that is being replayed.
+func (s *Shared) markLost(g *sharedGroup, why string) {
 	s.noteShrinking(g)
 	g.skipping, g.damagedIn = true, s.last().number
 	if g.damage == nil {
@@ -45,13 +45,13 @@ func (s *Shared) lose(g *sharedGroup, why string) {
 	}
 }
 
-func (g *sharedGroup) heal() { g.damage, g.damagedIn = nil, 0 }
+func (g *sharedGroup) clearDamage() { g.damage, g.damagedIn = nil, 0 }
 
 // settleDamage decides, at the end of the replay, which groups are lost.
 func (s *Shared) settleDamage() error {
 	for _, g := range s.groups {
 		if g.damage == nil || !g.skipping && s.covered != nil && s.covered(g.id) >= g.base.Index {
-			g.heal()
+			g.clearDamage()
 			continue
 		}
 		g.groupLog = groupLog{state: state{number: g.number}, damage: g.damage}
@@ -68,9 +68,9 @@ func (s *Shared) settleDamage() error {
 
 // replayCovered handles a replay that failed in segment numbers[at]. If the cause is corruption, it replays again
 // from a later segment, provided that snapshots cover everything before that segment. Otherwise it returns failure.
-func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (ending, error) {
+func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (streamEnd, error) {
 	if s.covered == nil || !errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable) {
-		return ending{}, failure
+		return streamEnd{}, failure
 	}
 	for first := max(at, 1); first < len(numbers); {
 		s.undoReplay()
@@ -93,7 +93,7 @@ func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (ending,
 		}
 		return last, nil
 	}
-	return ending{}, failure
+	return streamEnd{}, failure
 }
 
 // undoReplay discards the replayed state, and leaves the store empty.

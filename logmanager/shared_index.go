@@ -15,10 +15,10 @@ type groupLog struct {
 	configurations []raft.Entry
 	damage         error // why the log is lost, or nil if it is intact
 
-	extents     []extent
-	extentBytes int64  // the total size of the frames in extents
-	added       uint32 // like extentBytes, but it wraps around, and compactions don't reduce it
-	joins       uint64 // an entry at or before this position in the stream is added to the last extent
+	extents       []extent
+	extentBytes   int64  // the total size of the frames in extents
+	added         uint32 // like extentBytes, but it wraps around, and compactions don't reduce it
+	lastExtentEnd uint64 // an entry at or before this position in the stream is added to the last extent
 }
 
 // firstOf returns the first index of extent n. If n is past the last extent, it returns the log's next index.
@@ -89,12 +89,12 @@ func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	if spanBytes > 0 {
 		at = start + uint64(p.batch)
 	}
-	if at > l.joins {
+	if at > l.lastExtentEnd {
 		l.extents = append(l.extents, extent{lowBits(uint64(e.Index)), lowBits(at), l.added})
-		l.joins = min(at+uint64(spanBytes), start+uint64(p.segment.size))
+		l.lastExtentEnd = min(at+uint64(spanBytes), start+uint64(p.segment.size))
 	}
 	if spanBytes == 0 {
-		l.joins = at + uint64(size)
+		l.lastExtentEnd = at + uint64(size)
 	}
 	l.extentBytes, l.added = l.extentBytes+int64(size), l.added+uint32(size)
 	if e.Term != l.last.Term || len(l.runs) == 0 {
@@ -112,7 +112,7 @@ func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 func (l *groupLog) reset(id raft.LogID) {
 	l.base, l.last = id, id
 	l.runs, l.configurations, l.extents = nil, nil, nil
-	l.extentBytes, l.joins = 0, 0
+	l.extentBytes, l.lastExtentEnd = 0, 0
 }
 
 // cut removes the entries after last. During replay, last may be before the base, if the segments with those entries
@@ -124,7 +124,7 @@ func (l *groupLog) cut(last raft.LogID) {
 	}
 	n := l.extentOf(last.Index) + 1
 	removed := l.sumBytes(n, len(l.extents))
-	l.extentBytes, l.added, l.joins = l.extentBytes-removed, l.added-uint32(removed), 0
+	l.extentBytes, l.added, l.lastExtentEnd = l.extentBytes-removed, l.added-uint32(removed), 0
 	l.extents, l.runs = slices.Clip(l.extents[:n]), slices.Clip(l.runs.truncate(last.Index+1))
 	l.configurations = slices.DeleteFunc(slices.Clone(l.configurations), func(e raft.Entry) bool {
 		return e.Index > last.Index

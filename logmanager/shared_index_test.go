@@ -72,8 +72,8 @@ func TestIndexOfAHugeLog(t *testing.T) {
 		require.EqualValues(t, frame, l.bytesOf(n))
 	}
 	next := &Write{Entries: small(l.last.Index + 1)}
-	require.NoError(t, (&outcome{base: l.base, last: l.last}).apply(next, &memberDialect))
-	require.Error(t, (&outcome{base: l.base, last: l.last}).apply(next, &hostDialect))
+	require.NoError(t, (&projectedLog{base: l.base, last: l.last}).apply(next, &memberDialect))
+	require.Error(t, (&projectedLog{base: l.base, last: l.last}).apply(next, &hostDialect))
 	l.cut(raft.LogID{Index: firsts[5] - 1})
 	require.Equal(t, int64(5*frame), l.bytes())
 	require.EqualValues(t, frame, l.bytesOf(4))

@@ -28,12 +28,12 @@ func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
 
 // moveSome adds one step of the planned moves to the buffer, which is empty.
 func (s *Shared) moveSome() error {
-	left := budget{int(min(stepBytes, s.spares.maker.most/4)), stepExtents}
+	left := budget{int(min(stepBytes, s.spares.maker.maxSize/4)), stepExtents}
 	s.prefetchMoves(left)
 	for p := &s.plan; len(p.moves) > 0 && !left.spent(); {
 		if s.move.group == nil {
 			g := p.moves[0]
-			if g.unreadable || s.needs(g) > 0 {
+			if g.unreadable || s.oldestSegmentOf(g) > 0 {
 				p.moves = p.moves[1:]
 				continue
 			}
@@ -68,7 +68,7 @@ func (s *Shared) prefetchMoves(left budget) {
 		if g == s.move.group {
 			copied = s.move.copy.last.Index
 		}
-		if s.needs(g) == 0 {
+		if s.oldestSegmentOf(g) == 0 {
 			s.prefetch(&g.groupLog, s.segments, copied+1, g.last.Index, &left)
 		}
 	}
@@ -126,5 +126,5 @@ func (s *Shared) finishMove() {
 	g, l := s.move.group, s.move.copy
 	l.number, l.hard, l.damage = g.number, g.hard, g.damage
 	g.groupLog, s.move, s.mayRetire = l, move{}, true
-	s.touch(g)
+	s.markDirty(g)
 }

@@ -10,7 +10,7 @@ import "slices"
 // purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
 	removedIn uint64 // the segment with the latest removal since the last call of Purge
-	asked     uint64 // the segment to free once a new segment has been started
+	requested uint64 // the segment to free once a new segment has been started
 	upTo      uint64 // the segments up to this one are being freed
 }
 
@@ -27,14 +27,14 @@ func (s *Shared) Purge() bool {
 	if p.removedIn == 0 || slices.ContainsFunc(s.groups, damaged) {
 		return false
 	}
-	p.asked, p.removedIn = p.removedIn, 0
+	p.requested, p.removedIn = p.removedIn, 0
 	return true
 }
 
 // beginPurge ensures that neither the spare nor the current segment contains old data, and schedules the older
 // segments to be freed.
 func (s *Shared) beginPurge() error {
-	if err := s.spares.stopReusing(s.purge.asked); err != nil {
+	if err := s.spares.stopReusing(s.purge.requested); err != nil {
 		return err
 	}
 	if !s.fresh() {
@@ -45,7 +45,7 @@ func (s *Shared) beginPurge() error {
 		return err
 	}
 	s.addOpening()
-	s.purge.upTo, s.purge.asked, s.plan.horizon = s.purge.asked, 0, s.last().number
+	s.purge.upTo, s.purge.requested, s.plan.horizon = s.purge.requested, 0, s.last().number
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, l
 		if !seg.uncached.Load() || s.retired.acquire(s.files, seg) != nil {
 			continue
 		}
-		last, covered = seg, l.reach(seg, n, hi)
+		last, covered = seg, l.readEnd(seg, n, hi)
 		vfs.Prefetch(seg.file, x.offset(seg), covered-x.offset(seg))
 		if s.retired.release(seg) {
 			s.preparer.notify()
@@ -73,7 +73,7 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 		if err := s.retired.acquire(s.files, seg); err != nil {
 			return fmt.Errorf("log store: read entry %d: %w", r.next, err)
 		}
-		r.over(seg)
+		r.setSegment(seg)
 		var err error
 		if s.dialect.spanBytes > 0 {
 			err = r.span(l, n)
@@ -92,7 +92,7 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 
 // span collects entries from extent n of a sparse index.
 func (r *reader) span(l *groupLog, n int) error {
-	r.least = windowBytes
+	r.minRead = windowBytes
 	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
 }
 
@@ -102,8 +102,8 @@ func (r *reader) extents(l *groupLog, n int) error {
 	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {
 		at, to := l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1)
 		if at >= covered {
-			covered = l.reach(r.segment, n, r.hi)
-			r.least = int(covered - at)
+			covered = l.readEnd(r.segment, n, r.hi)
+			r.minRead = int(covered - at)
 		}
 		if err := r.batch(at, at+l.bytesOf(n), to); err != nil {
 			return err
@@ -115,9 +115,9 @@ func (r *reader) extents(l *groupLog, n int) error {
 	return nil
 }
 
-// reach returns the offset in seg at which a single read that begins at extent n should end. The read includes nearby
+// readEnd returns the offset in seg at which a single read that begins at extent n should end. The read includes nearby
 // later extents, up to entry hi.
-func (l *groupLog) reach(seg *segment, n int, hi raft.Index) int64 {
+func (l *groupLog) readEnd(seg *segment, n int, hi raft.Index) int64 {
 	first := l.extents[n].offset(seg)
 	end := first + l.bytesOf(n)
 	for n++; l.firstOf(n) <= hi && end-first < windowBytes; n++ {

@@ -25,7 +25,7 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 		return s.plan.snapshot, false, s.failed
 	}
 	step := s.moveSome
-	if s.purge.asked > 0 && s.roomForMoves() >= 2*s.unit() {
+	if s.purge.requested > 0 && s.roomForMoves() >= 2*s.fullSegmentBytes() {
 		step = s.beginPurge
 	}
 	if err := s.change(step); errors.Is(err, ErrAgain) {
@@ -46,9 +46,9 @@ type plan struct {
 	snapshot []raft.GroupID
 
 	// horizon is the last segment written for a caller, rather than for a move. Only older segments are freed, so
-	// that moves don't keep copying their own copies. held is true if the plan omits moves for that reason.
-	horizon uint64
-	held    bool
+	// that moves don't keep copying their own copies. atHorizon is true if the plan omits moves for that reason.
+	horizon   uint64
+	atHorizon bool
 }
 
 const (
@@ -60,18 +60,18 @@ const (
 )
 
 // smallBytes returns the log size up to which moving a group is assumed to be cheaper than taking a snapshot.
-func (s *Shared) smallBytes() int64 { return s.spares.maker.most / 16 }
+func (s *Shared) smallBytes() int64 { return s.spares.maker.maxSize / 16 }
 
-// unit returns the size of a segment once segments have reached their full size.
-func (s *Shared) unit() int64 { return max(s.spares.maker.most, 2*s.opening) }
+// fullSegmentBytes returns the size of a segment once segments have reached their full size.
+func (s *Shared) fullSegmentBytes() int64 { return max(s.spares.maker.maxSize, 2*s.opening) }
 
 func (s *Shared) updatePlan() {
 	p, room := &s.plan, max(s.roomForMoves(), 0)
 	held := s.segments[0].number >= p.horizon
-	if p.valid && p.held == held && room >= p.room/2 && room/2 <= p.room {
+	if p.valid && p.atHorizon == held && room >= p.room/2 && room/2 <= p.room {
 		return
 	}
-	*p = plan{valid: true, room: room, horizon: p.horizon, held: held}
+	*p = plan{valid: true, room: room, horizon: p.horizon, atHorizon: held}
 	if len(s.segments) > 1 {
 		s.makePlan()
 	}
@@ -81,7 +81,7 @@ func (s *Shared) updatePlan() {
 }
 
 func (s *Shared) makePlan() {
-	p, unit := &s.plan, s.unit()
+	p, unit := &s.plan, s.fullSegmentBytes()
 	live, holders := s.survey()
 	size, slack := totalSize(s.segments)-s.last().size, 2*unit
 	tight, crowded := p.room < slack, live > crowdedSegments*unit
@@ -102,7 +102,7 @@ func (s *Shared) makePlan() {
 			cost += g.bytes() + moveOverhead
 		}
 	}
-	if p.held || cost > p.room { // doing only some of the moves would free nothing
+	if p.atHorizon || cost > p.room { // doing only some of the moves would free nothing
 		p.moves = nil
 	}
 	slices.SortFunc(asked, func(a, b *sharedGroup) int {
@@ -128,8 +128,8 @@ func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 	return live, holders
 }
 
-// needs returns the position of the oldest segment that a group needs.
-func (s *Shared) needs(g *sharedGroup) int {
+// oldestSegmentOf returns the position of the oldest segment that a group needs.
+func (s *Shared) oldestSegmentOf(g *sharedGroup) int {
 	switch {
 	case g.damagedIn > 0: // keep the corrupt segment, or the group would look intact after a restart
 		return int(g.damagedIn - s.segments[0].number)
@@ -143,10 +143,10 @@ func (s *Shared) retireFront() {
 	s.mayRetire = false
 	n := len(s.segments) - 1
 	for i := 0; i < len(s.groups) && n > 0; i++ {
-		n = min(n, s.needs(s.groups[i]))
+		n = min(n, s.oldestSegmentOf(s.groups[i]))
 	}
 	s.oldestNeeded = n
-	for n > 0 && !s.segments[n].opened {
+	for n > 0 && !s.segments[n].hasOpening {
 		n-- // the log must begin with an opening batch, which has the state of all groups
 	}
 	front := s.segments[0].number

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func (s *Shared) replayAll(numbers []uint64) (ending, error) {
+func (s *Shared) replayAll(numbers []uint64) (streamEnd, error) {
 	last, at, err := s.replayFrom(numbers)
 	if err != nil && !s.dialect.isolatesDamage {
 		last, err = s.replayCovered(numbers, at, err)
@@ -42,7 +42,7 @@ func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 		Shared: s, number: h.group, g: s.byNumber[h.group], at: s.end + batchHead,
 		opens: s.end == segmentHead,
 	}
-	s.clean, seg.opened = false, true
+	s.clean, seg.hasOpening = false, true
 	for i := range h.records {
 		b.seen = Record{File: seg.name, Offset: s.end}
 		n, err := b.next(payload)
@@ -83,7 +83,7 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 	case kind > b.dialect.lastKind:
 		return 0, format.Unknown("the kind of a record", kind)
 	case b.number == 0:
-		ok = b.ofStore(kind, body)
+		ok = b.applyStoreRecord(kind, body)
 	case b.g == nil:
 		if b.g = b.declared(b.number, rest); b.g == nil {
 			return 0, fmt.Errorf("group %d is not declared", b.number)
@@ -91,7 +91,7 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 		b.seen.Kind, b.seen.Group = RecordGroup, b.g.id
 	default:
 		b.seen.Group = b.g.id
-		ok = b.ofGroup(kind, body)
+		ok = b.applyGroupRecord(kind, body)
 	}
 	if !ok {
 		return 0, fmt.Errorf("kind %d: %w", kind, errBadRecord)
@@ -122,7 +122,7 @@ func (s *Shared) addIfNew(number uint32, id raft.GroupID) *sharedGroup {
 	return s.addGroup(number, id)
 }
 
-func (b *sharedBatch) ofStore(kind byte, body []byte) bool {
+func (b *sharedBatch) applyStoreRecord(kind byte, body []byte) bool {
 	switch {
 	case kind == recordClose && !b.opens:
 		b.clean, b.seen.Kind = true, RecordClose
@@ -146,7 +146,7 @@ func (b *sharedBatch) ofStore(kind byte, body []byte) bool {
 		number, id, _ := decodeGroup(body)
 		g := b.listedGroup(number, id)
 		if g != nil {
-			b.lose(g, "its log was found damaged before this segment began")
+			b.markLost(g, "its log was found damaged before this segment began")
 			g.damagedIn = 0
 		}
 		return g != nil
@@ -204,11 +204,11 @@ func (g *sharedGroup) rebase(base raft.LogID) bool {
 	if base.Index > g.base.Index {
 		g.compact(base.Index)
 	}
-	g.heal()
+	g.clearDamage()
 	return g.base == base
 }
 
-func (b *sharedBatch) ofGroup(kind byte, body []byte) bool {
+func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	g := b.g
 	id, isID := decodeID(body)
 	switch {
@@ -244,7 +244,7 @@ func (b *sharedBatch) reset(id raft.LogID) bool {
 	}
 	b.addBarrier(g, id.Index)
 	g.reset(id)
-	g.heal()
+	g.clearDamage()
 	b.seen.Kind, b.seen.At = RecordReset, id
 	return true
 }

@@ -19,7 +19,7 @@ func (s *Shared) add(w *Write) error {
 	}
 	g := s.byID[w.Group]
 	if s.done.part == 0 {
-		o := outcomeOf(w.Group, g)
+		o := projectLog(w.Group, g)
 		if err := o.apply(w, s.dialect); err != nil {
 			invariant.Check(!s.dialect.assertsWrites, "a write fits its log: "+err.Error())
 			return err
@@ -70,7 +70,7 @@ func (s *Shared) reserveRecord(g *sharedGroup, n int) error {
 		return err
 	}
 	s.open.records++
-	s.touch(g)
+	s.markDirty(g)
 	return nil
 }
 
@@ -116,7 +116,7 @@ func (s *Shared) reserveRemoval(g *sharedGroup, n int, last raft.Index) error {
 }
 
 func (s *Shared) addFrame(l *groupLog, e *raft.Entry) {
-	p := place{s.last(), s.end + int64(s.head), s.end + int64(len(s.buf))}
+	p := place{s.last(), s.end + int64(s.batchStart), s.end + int64(len(s.buf))}
 	l.extend(e, p, s.dialect.spanBytes)
 	s.buf = e.AppendFrame(s.buf)
 }
@@ -149,9 +149,9 @@ func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}
 	}
-	s.mayRetire = s.mayRetire || s.needs(g) <= s.oldestNeeded
+	s.mayRetire = s.mayRetire || s.oldestSegmentOf(g) <= s.oldestNeeded
 	s.plan.valid, g.unreadable = false, false
-	s.touch(g)
+	s.markDirty(g)
 }
 
 func (s *Shared) openingBytes() int64 {
@@ -178,7 +178,7 @@ func (s *Shared) addOpening() {
 	}
 	s.open.records = uint32(len(s.groups) + len(s.tombstones.order))
 	s.endBatch()
-	s.last().opened, s.mayRetire, s.plan.valid = true, true, false
+	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
 }
 
 // change calls add to buffer records that belong to no [Write], and makes them durable. After [ErrAgain], the records

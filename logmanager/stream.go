@@ -15,22 +15,22 @@ import (
 // stream is a sequence of batches in segment files. It makes batches durable, and finds the last complete batch after
 // a crash. The content field interprets the batches.
 type stream struct {
-	content  content
-	dialect  *dialect
-	log      *slog.Logger
-	files    vfs.FS
-	dir      string
-	who      identity
-	covered  func(raft.GroupID) raft.Index
-	visit    func(*Record) error
-	lock     vfs.Lock
-	names    vfs.Dir // the open handle of dir
-	mark     markFile
-	marking  sync.Mutex    // guards mark while the preparer runs
-	durable  atomic.Uint64 // the sequence number of the last batch that this process has made durable
-	preparer preparer
-	spares   spares
-	retired  retired
+	content   content
+	dialect   *dialect
+	log       *slog.Logger
+	files     vfs.FS
+	dir       string
+	owner     identity
+	covered   func(raft.GroupID) raft.Index
+	visit     func(*Record) error
+	lock      vfs.Lock
+	dirHandle vfs.Dir // the open handle of dir
+	mark      markFile
+	markMu    sync.Mutex    // guards mark while the preparer runs
+	durable   atomic.Uint64 // the sequence number of the last batch that this process has made durable
+	preparer  preparer
+	spares    spares
+	retired   retired
 
 	// The fields below belong to the goroutine that writes.
 
@@ -46,10 +46,10 @@ type stream struct {
 
 	// buf collects the batches of the next append.
 	buf []byte
-	// head is the offset in buf of the batch that is being built, or -1 if there is no such batch.
-	head int
-	open batch  // the header of the batch that is being built
-	back uint32 // the number of completed batches in buf
+	// batchStart is the offset in buf of the batch that is being built, or -1 if there is no such batch.
+	batchStart      int
+	open            batch  // the header of the batch that is being built
+	bufferedBatches uint32 // the number of completed batches in buf
 }
 
 // content encodes and interprets the records in a stream. [Shared] implements it.
@@ -67,7 +67,7 @@ type content interface {
 	retireFront()
 
 	// replayAll reads the segments using stream.replayFrom, which calls replay and isolate.
-	replayAll(numbers []uint64) (ending, error)
+	replayAll(numbers []uint64) (streamEnd, error)
 	replay(seg *segment, h *batch, payload []byte) error
 	// isolate handles a batch whose payload was corrupted after it had become durable. It reports whether the replay
 	// can continue without the batch.
@@ -80,20 +80,20 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, d *dialect, c cont
 	if err != nil {
 		return err
 	}
-	s.content, s.dialect, s.files, s.dir, s.head = c, d, files, dir, -1
-	s.log, s.who, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
+	s.content, s.dialect, s.files, s.dir, s.batchStart = c, d, files, dir, -1
+	s.log, s.owner, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
 	if err := files.MkdirAll(dir); err != nil {
 		return storageError("create "+dir, err)
 	}
 	if s.lock, err = files.Lock(path.Join(dir, lockName), o.Holder); err != nil {
 		return storageError("lock", err)
 	}
-	if s.names, err = files.OpenDir(dir); err != nil {
+	if s.dirHandle, err = files.OpenDir(dir); err != nil {
 		return errors.Join(storageError("open "+dir, err), s.lock.Close())
 	}
 	s.spares.init(segmentMaker{
-		files: files, dir: dir, names: s.names, who: s.who, salt: o.Salt, version: d.version,
-		first: o.FirstSegmentBytes, most: o.MaxSegmentBytes,
+		files: files, dir: dir, dirHandle: s.dirHandle, owner: s.owner, salt: o.Salt, version: d.version,
+		firstSize: o.FirstSegmentBytes, maxSize: o.MaxSegmentBytes,
 		next: 1, size: o.FirstSegmentBytes,
 	})
 	if err := s.recover(); err != nil {
@@ -114,7 +114,7 @@ func (s *stream) push(seg *segment) {
 }
 
 func (s *stream) prepare() error {
-	removal := s.retired.remove(s.files, s.dir, s.names, &s.spares)
+	removal := s.retired.remove(s.files, s.dir, s.dirHandle, &s.spares)
 	for {
 		if more, err := s.spares.prepare(); !more || err != nil {
 			return errors.Join(removal, err)
@@ -155,7 +155,7 @@ func (s *stream) release() error {
 	if s.mark.file != nil {
 		err = errors.Join(err, s.mark.file.Close())
 	}
-	err = errors.Join(err, s.names.Close(), s.lock.Close())
+	err = errors.Join(err, s.dirHandle.Close(), s.lock.Close())
 	s.lock = nil
 	return err
 }

@@ -43,14 +43,14 @@ type Tail struct {
 	compact     raft.Index
 	firstNew    raft.Index // the first unwritten entry, or last.Index+1 if there is none
 
-	marks []mark // writes in flight, oldest first
+	inflight []inflightWrite // writes in flight, oldest first
 }
 
-// mark records the index up to which a write in flight agrees with the current log. A truncation lowers that index,
+// inflightWrite records the index up to which a write in flight agrees with the current log. A truncation lowers that index,
 // because the write's later entries are no longer in the log.
-type mark struct {
-	seq    uint64
-	agrees raft.Index
+type inflightWrite struct {
+	seq        uint64
+	agreesUpTo raft.Index
 }
 
 // NewTail returns the Tail for a stored log and the newest snapshot, which is zero if there is no snapshot. The Tail
@@ -227,17 +227,17 @@ func (t *Tail) Truncate(i raft.Index) {
 	for n := len(t.configurations); n > 0 && t.configurations[n-1].Index >= i; n-- {
 		t.configurations = t.configurations[:n-1]
 	}
-	t.lowerMarks(i - 1)
+	t.lowerDurable(i - 1)
 	if i < t.firstNew {
 		t.truncate, t.firstNew, t.pending = i, i, true
 	}
 }
 
-// lowerMarks records that no entry after i is durable, even when the writes in flight complete.
-func (t *Tail) lowerMarks(i raft.Index) {
+// lowerDurable records that no entry after i is durable, even when the writes in flight complete.
+func (t *Tail) lowerDurable(i raft.Index) {
 	t.durable = min(t.durable, i)
-	for m := range t.marks {
-		t.marks[m].agrees = min(t.marks[m].agrees, i)
+	for m := range t.inflight {
+		t.inflight[m].agreesUpTo = min(t.inflight[m].agreesUpTo, i)
 	}
 }
 

@@ -16,11 +16,11 @@ func (t *Tail) Evict(i raft.Index) {
 	if t.released >= t.bytes {
 		t.entries, t.released = slices.Concat(t.entries), 0
 	}
-	if len(t.marks) == 0 && cap(t.marks) > spareMarks {
-		t.marks = nil
+	if len(t.inflight) == 0 && cap(t.inflight) > maxIdleInflight {
+		t.inflight = nil
 	}
 }
 
-// spareMarks is the capacity of Tail.marks above which Evict frees the slice. Fewer writes than this are in flight
+// maxIdleInflight is the capacity of Tail.inflight above which Evict frees the slice. Fewer writes than this are in flight
 // while the disk keeps up.
-const spareMarks = 16
+const maxIdleInflight = 16

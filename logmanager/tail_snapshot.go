@@ -15,9 +15,9 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	t.runs, t.entries, t.bytes, t.sizes = nil, nil, 0, sizeIndex{}
 	t.configurations = []raft.Configuration{snapshot.Configuration.Clone()}
 	t.durable = snapshot.Last.Index
-	for m := range t.marks {
+	for m := range t.inflight {
 		// The entries of writes in flight are no longer in the log. The snapshot is durable.
-		t.marks[m].agrees = snapshot.Last.Index
+		t.inflight[m].agreesUpTo = snapshot.Last.Index
 	}
 	t.reset, t.truncate, t.compact = snapshot.Last, 0, 0
 	t.firstNew, t.pending = snapshot.Last.Index+1, true

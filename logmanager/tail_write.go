@@ -30,7 +30,7 @@ func (t *Tail) TakeWrite(w *Write) bool {
 			uint64(t.firstNew), uint64(first))
 		w.Entries = t.entries[t.firstNew-first : len(t.entries) : len(t.entries)]
 	}
-	t.marks = append(t.marks, mark{t.seq, t.last.Index})
+	t.inflight = append(t.inflight, inflightWrite{t.seq, t.last.Index})
 	t.seq++
 	t.pending, t.hardChanged, t.reset, t.truncate, t.compact = false, false, raft.LogID{}, 0, 0
 	t.firstNew = t.last.Index + 1
@@ -40,19 +40,19 @@ func (t *Tail) TakeWrite(w *Write) bool {
 // Written records that all writes up to number seq are durable.
 func (t *Tail) Written(seq uint64) {
 	done := 0
-	for done < len(t.marks) && t.marks[done].seq <= seq {
-		t.durable = t.marks[done].agrees
+	for done < len(t.inflight) && t.inflight[done].seq <= seq {
+		t.durable = t.inflight[done].agreesUpTo
 		done++
 	}
-	t.marks = append(t.marks[:0], t.marks[done:]...)
+	t.inflight = append(t.inflight[:0], t.inflight[done:]...)
 	invariant.Check(t.durable <= t.last.Index, "the durable log is a prefix of the log",
 		uint64(t.durable), uint64(t.last.Index))
 }
 
 // WrittenSeq returns the number up to which all writes are durable.
 func (t *Tail) WrittenSeq() uint64 {
-	if len(t.marks) > 0 {
-		return t.marks[0].seq - 1
+	if len(t.inflight) > 0 {
+		return t.inflight[0].seq - 1
 	}
 	return t.seq - 1
 }

@@ -136,26 +136,26 @@ func (s *stream) checkMark() error {
 
 // raiseMark records that everything written so far is durable.
 func (s *stream) raiseMark() error {
-	s.marking.Lock()
-	defer s.marking.Unlock()
+	s.markMu.Lock()
+	defer s.markMu.Unlock()
 	return s.mark.raise(watermark{s.last().number, s.sequence})
 }
 
 // batchesPerBlock is an upper bound on the number of batches in a block of 4 KiB.
 const batchesPerBlock = 4096 / batchHead
 
-// followWithMark raises the watermark if the log has written little or nothing since the last call. A small append
+// raiseMarkIfIdle raises the watermark if the log has written little or nothing since the last call. A small append
 // shares its disk block with the later appends that prove it was complete, so corruption of that block would look
 // like an interrupted append. A busy log skips the extra sync, because its last block has only recent appends.
-func (s *stream) followWithMark() {
+func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
-	written := durable - p.seen
-	if p.seen = durable; written > batchesPerBlock || durable == p.marked {
+	written := durable - p.durableAtProbe
+	if p.durableAtProbe = durable; written > batchesPerBlock || durable == p.durableAtRaise {
 		return
 	}
-	p.marked = durable
-	s.marking.Lock()
-	defer s.marking.Unlock()
+	p.durableAtRaise = durable
+	s.markMu.Lock()
+	defer s.markMu.Unlock()
 	if err := s.mark.raise(watermark{s.mark.newest.segment, durable}); err != nil {
 		s.log.Warn("log store: raising the watermark failed; the log is intact, but check the disk",
 			"error", err)

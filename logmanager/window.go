@@ -7,14 +7,14 @@ import (
 
 // window is a read buffer over part of a segment.
 type window struct {
-	least   int // the minimum number of bytes to read from disk at once
+	minRead int // the minimum number of bytes to read from disk at once
 	segment *segment
 	data    []byte
 	from    int64 // where data begins in the segment
 }
 
-// over moves the window to another segment.
-func (w *window) over(s *segment) {
+// setSegment moves the window to another segment.
+func (w *window) setSegment(s *segment) {
 	if w.segment != s {
 		w.segment, w.data = s, w.data[:0]
 	}
@@ -29,7 +29,7 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	if int64(n) > left {
 		return nil, corrupt(w.segment.name, at, fmt.Sprintf("need %d bytes, %d are left", n, left))
 	}
-	want := int(min(left, int64(max(n, w.least))))
+	want := int(min(left, int64(max(n, w.minRead))))
 	if cap(w.data) < want {
 		w.data = make([]byte, want)
 	}
@@ -75,7 +75,7 @@ func (w *window) nextHead(h *batch, at, end int64) (int64, error) {
 func (w *window) lastNonZero(at int64) (end int64, err error) {
 	end = at
 	for at < w.segment.size {
-		n := int(min(w.segment.size-at, int64(w.least)))
+		n := int(min(w.segment.size-at, int64(w.minRead)))
 		b, err := w.read(at, n)
 		if err != nil {
 			return 0, err

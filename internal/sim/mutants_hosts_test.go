@@ -99,7 +99,7 @@ var hostScripted = []mutant{
 			"if err := error(nil); err != nil {"},
 		{"s.buf = appendRemove(s.buf, id, string(note))\n\t\ts.open.records++", ""}}},
 	{"on a host, quiet groups are never moved", "logmanager/shared_reclaim.go", [][2]string{
-		{"if p.held || cost > p.room {", "if true || cost > p.room {"}}},
+		{"if p.atHorizon || cost > p.room {", "if true || cost > p.room {"}}},
 	{"on a host, an emptied member helps to found again", "internal/core/founding.go",
 		[][2]string{{"return granted && !blank", "return granted || false && blank"}}},
 }
