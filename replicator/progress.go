@@ -74,10 +74,10 @@ type Progress struct {
 	Fetching bool // entries for the follower are being read from disk, so nothing is sent
 	Declined int  // how often the follower did not take over from this leader while the leader could not serve
 
-	limits   Limits
-	window   []sent // the unacknowledged messages with entries, oldest first; used only in Replicate
-	bytes    int    // the size of the entries in window
-	patience time.Duration
+	limits       Limits
+	window       []sent // the unacknowledged messages with entries, oldest first; used only in Replicate
+	bytes        int    // the size of the entries in window
+	probeTimeout time.Duration
 	// congestionWindow is how many bytes may be in flight now: WindowBytes, or less after a loss. It grows quickly up
 	// to slowStartThreshold, which is half of the bytes that were in flight at that loss.
 	congestionWindow   int
@@ -92,13 +92,13 @@ type Progress struct {
 	InstalledBytes int64             // how much of Installing the follower has received
 	CatchingUp     bool              // the follower is installing a snapshot, or still needs the entries after it
 	installSentAt  time.Duration     // when InstallSnapshot was last sent
-	gainedAt       time.Duration     // when the follower last made progress on the log or on a snapshot
+	progressedAt   time.Duration     // when the follower last made progress on the log or on a snapshot
 
 	// received is the last index that the follower has received, whether or not it is durable.
 	received raft.Index
-	// movedAt is when received last increased, or when the leader began to wait for a reply. The timeout patience
+	// waitingSince is when received last increased, or when the leader began to wait for a reply. probeTimeout
 	// runs from this time.
-	movedAt time.Duration
+	waitingSince time.Duration
 	// announcedCommit is the highest commit index sent to the follower together with, or after, the entries that it
 	// covers.
 	announcedCommit raft.Index
@@ -121,7 +121,7 @@ func New(
 	return &Progress{
 		ID: id, Next: last + 1, LastReply: now,
 		limits: limits, congestionWindow: limits.WindowBytes, slowStartThreshold: limits.WindowBytes,
-		patience: patience,
+		probeTimeout: patience,
 	}
 }
 
@@ -196,7 +196,7 @@ func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {
 	p.announcedCommit = max(p.announcedCommit, min(commit, p.Next+raft.Index(n)-1))
 	p.probeEmpty = false
 	if n == 0 || len(p.window) == 0 {
-		p.movedAt = now
+		p.waitingSince = now
 	}
 	if p.State == Probe {
 		p.probeInFlight, p.lastProbe = true, p.ProbeNumber()
@@ -215,7 +215,7 @@ func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {
 func (p *Progress) Accepted(now time.Duration, match raft.Index) bool {
 	news := match > p.Match
 	if news {
-		p.Match, p.movedAt, p.gainedAt = match, now, now
+		p.Match, p.waitingSince, p.progressedAt = match, now, now
 		p.received = max(p.received, match)
 	}
 	p.Next = max(p.Next, p.Match+1)
@@ -258,7 +258,7 @@ func (p *Progress) shrinkWindow() {
 // Install records that the follower is being told to install snapshot s.
 func (p *Progress) Install(now time.Duration, s raft.SnapshotMeta) {
 	p.begin(Snapshot, max(p.Match+1, p.Next))
-	p.gainedAt, p.installSentAt = now, now
+	p.progressedAt, p.installSentAt = now, now
 	p.Installing, p.CatchingUp = s, true
 }
 
@@ -276,7 +276,7 @@ func (p *Progress) InstallSent(now time.Duration) { p.installSentAt = now }
 func (p *Progress) InstallProgress(now time.Duration, last raft.LogID, bytes int64) {
 	if p.State == Snapshot && last == p.Installing.Last {
 		if bytes != p.InstalledBytes {
-			p.gainedAt = now
+			p.progressedAt = now
 		}
 		p.InstalledBytes = bytes
 	}
@@ -287,7 +287,7 @@ func (p *Progress) CompactableTo() raft.Index { return max(p.Match, p.Installing
 
 // Stuck reports whether the follower has made no progress for d. A stuck follower may still reply: its disk may be
 // full, or the connection over which it fetches the snapshot may be broken.
-func (p *Progress) Stuck(now, d time.Duration) bool { return now-p.gainedAt >= d }
+func (p *Progress) Stuck(now, d time.Duration) bool { return now-p.progressedAt >= d }
 
 // Rejected records that the follower has rejected a message whose previous index was prev. probe is that message's
 // probe number, or 0 if it was not a probe. Rejected returns false if the rejection is stale.
@@ -328,7 +328,7 @@ func (p *Progress) Retreat(next raft.Index) {
 
 // OnHeartbeatReply records the last index that the follower has received, according to its heartbeat reply.
 // Heartbeats can overtake entries, so a gap between sent and received entries does not prove a loss: the link may be
-// slow. But if the follower has received nothing for the duration patience, the leader sends an empty AppendEntries,
+// slow. But if the follower has received nothing for probeTimeout, the leader sends an empty AppendEntries,
 // which is queued behind the entries. By the time it arrives, the entries have either arrived or been lost, and the
 // follower accepts or rejects it accordingly. So entries in flight are never resent, and earlier delays don't matter
 // (a tail loss probe, RFC 8985 §7).
@@ -340,16 +340,16 @@ func (p *Progress) OnHeartbeatReply(now time.Duration, received raft.Index) {
 		return
 	}
 	if p.State == Probe {
-		if p.probeInFlight && now-p.movedAt >= p.patience {
+		if p.probeInFlight && now-p.waitingSince >= p.probeTimeout {
 			p.probeInFlight, p.probeEmpty = false, true
 		}
 		return
 	}
 	if received > p.received {
-		p.movedAt = now
+		p.waitingSince = now
 	}
 	p.received = received
-	if received >= p.Next-1 || now-p.movedAt < p.patience {
+	if received >= p.Next-1 || now-p.waitingSince < p.probeTimeout {
 		return
 	}
 	if len(p.window) == 0 {

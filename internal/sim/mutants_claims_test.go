@@ -62,7 +62,7 @@ var claimScripted = []mutant{
 			{"reach := max(c.term(), enoughTerms) + maxTermStep", "reach := c.term() + maxTermStep"},
 			{"c.becomeFollower(reach, \"\", errHigherTerm)", ""}}},
 	{"the log is kept forever for a follower without progress", "replicator/progress.go", [][2]string{
-		{"return now-p.gainedAt >= d", "return false"}}},
+		{"return now-p.progressedAt >= d", "return false"}}},
 	{"a peer that is added again gets the probe numbers that it had before",
 		"internal/core/figure2_state.go", [][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
 	{"the trailing log has no limit in bytes", "internal/core/paper_snapshots.go", [][2]string{

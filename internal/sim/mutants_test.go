@@ -13,7 +13,7 @@ var mutants = []mutant{
 	{"an answer is sent before its write is durable", "internal/core/figure2_servers.go", [][2]string{
 		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
 	{"a truncation does not lower the durable index", "logmanager/tail.go", [][2]string{
-		{"t.marks[m].agrees = min(t.marks[m].agrees, i)", "_ = m"}}},
+		{"t.inflight[m].agreesUpTo = min(t.inflight[m].agreesUpTo, i)", "_ = m"}}},
 	{"a vote is granted without comparing logs", "internal/core/figure2_vote.go", [][2]string{
 		{"return logBehind", "return 0"}}},
 	{"an entry of an earlier term is committed by counting replicas", "ballotbox/box.go", [][2]string{
@@ -59,10 +59,10 @@ var mutants = []mutant{
 	{"truncations are not written to the log", "logmanager/shared_write.go", [][2]string{
 		{"s.buf = s.dialect.appendCut(s.buf, last)", "s.open.records--"}}},
 	{"reads miss the entries after a new segment", "logmanager/shared_write.go", [][2]string{
-		{"\ts.open.records++\n\ts.touch(g)",
-			"\ts.open.records++\n\tif s.end > segmentHead {\n\t\ts.touch(g)\n\t}"}}},
+		{"\ts.open.records++\n\ts.markDirty(g)",
+			"\ts.open.records++\n\tif s.end > segmentHead {\n\t\ts.markDirty(g)\n\t}"}}},
 	{"lost entries are not sent again", "replicator/progress.go", [][2]string{
-		{"if received >= p.Next-1 || now-p.movedAt < p.patience {", "if true {"}}},
+		{"if received >= p.Next-1 || now-p.waitingSince < p.probeTimeout {", "if true {"}}},
 	{"a snapshot has the configuration of an earlier one",
 		"internal/member/apply/applier.go", [][2]string{
 			{"\ta.members = c\n",
