@@ -22,7 +22,7 @@ const (
 // Export writes a whole snapshot: a header, the manifest, the content of all files, and a trailer. Without the
 // trailer, a truncated stream could look complete.
 func (f *Files) Export(w io.Writer, last raft.LogID) error {
-	snap, err := f.use(last)
+	snap, err := f.acquire(last)
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (w *writer) importFile(r io.Reader, i int) error {
 	buf := make([]byte, min(info.Size, chunkBytes))
 	for c := 0; c < info.chunks() && err == nil; c++ {
 		chunk := buf[:info.chunkSize(c)]
-		if err = readFull(r, chunk); err == nil && !info.sound(c, chunk) {
+		if err = readFull(r, chunk); err == nil && !info.chunkIsIntact(c, chunk) {
 			err = fmt.Errorf("%w: chunk %d of file %q has the wrong checksum", raft.ErrCorrupt, c, info.Name)
 		}
 		if err == nil {

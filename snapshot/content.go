@@ -132,7 +132,7 @@ func (in *chunkReader) read(i int, into []byte) ([]byte, error) {
 	if err := readAt(in.file, in.path, into, at); err != nil {
 		return nil, err
 	}
-	if !in.sound(i, into) {
+	if !in.chunkIsIntact(i, into) {
 		return nil, corrupt(in.path, at, fmt.Sprintf("the next %d bytes have a wrong checksum", n))
 	}
 	return into, nil

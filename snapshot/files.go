@@ -137,7 +137,7 @@ func (f *Files) scan() error {
 				return err
 			}
 			f.problems = append(f.problems, err)
-			f.damage(snap, err)
+			f.markDamaged(snap, err)
 		}
 		f.published = append(f.published, snap)
 	}
@@ -222,8 +222,8 @@ func (f *Files) checkOwner(m *manifest) error {
 // Problems returns an error for each snapshot that was found damaged when the store was opened.
 func (f *Files) Problems() []error { return slices.Clone(f.problems) }
 
-// damage marks a snapshot as damaged, so that it is no longer used.
-func (f *Files) damage(snap *published, err error) {
+// markDamaged marks a snapshot as damaged, so that it is no longer used.
+func (f *Files) markDamaged(snap *published, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !snap.damaged {
@@ -237,7 +237,7 @@ func (f *Files) damage(snap *published, err error) {
 // returns err.
 func (f *Files) noteDamage(snap *published, err error) error {
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-		f.damage(snap, err)
+		f.markDamaged(snap, err)
 	}
 	return err
 }
@@ -252,9 +252,9 @@ func (f *Files) find(last raft.LogID) *published {
 	return nil
 }
 
-// supersedes returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The caller must
+// acquireSuperseding returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The caller must
 // release the result. A mark, which is a snapshot without the state, does not supersede a full snapshot.
-func (f *Files) supersedes(m *manifest) *published {
+func (f *Files) acquireSuperseding(m *manifest) *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	snap := f.find(m.last)
@@ -265,8 +265,8 @@ func (f *Files) supersedes(m *manifest) *published {
 	return snap
 }
 
-// use returns the snapshot whose last entry is last, and prevents its removal until release is called.
-func (f *Files) use(last raft.LogID) (*published, error) {
+// acquire returns the snapshot whose last entry is last, and prevents its removal until release is called.
+func (f *Files) acquire(last raft.LogID) (*published, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	snap := f.find(last)
@@ -311,7 +311,7 @@ func (f *Files) All() (all []raft.SnapshotMeta) {
 
 // Verify reads a whole snapshot, and checks its checksums.
 func (f *Files) Verify(last raft.LogID) error {
-	snap, err := f.use(last)
+	snap, err := f.acquire(last)
 	if err != nil {
 		return err
 	}

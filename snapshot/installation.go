@@ -56,7 +56,7 @@ func (f *Files) Install(meta raft.SnapshotMeta) (Installation, error) {
 		return nil, err
 	}
 	in := &installation{store: f, meta: meta, inFlight: map[chunkID]bool{}}
-	if snap := f.supersedes(&manifest{last: meta.Last}); snap != nil {
+	if snap := f.acquireSuperseding(&manifest{last: meta.Last}); snap != nil {
 		in.published, in.meta = true, snap.manifest.meta()
 		in.bytes.Store(in.meta.Bytes)
 		f.release(snap)
@@ -132,7 +132,7 @@ func (in *installation) HandleReply(request, encoded []byte) error {
 		return in.addManifest(id, &r)
 	}
 	f := in.files[id.file]
-	if r.total != f.Size || !f.sound(int(id.n), r.data) {
+	if r.total != f.Size || !f.chunkIsIntact(int(id.n), r.data) {
 		return in.reject(id, fmt.Errorf("snapshot: %w: chunk %d of file %d does not match the manifest",
 			raft.ErrCorrupt, id.n, id.file))
 	}

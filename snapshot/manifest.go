@@ -62,8 +62,8 @@ func (f *fileInfo) chunks() int { return int((f.Size + chunkBytes - 1) / chunkBy
 // chunkSize returns the size of chunk i.
 func (f *fileInfo) chunkSize(i int) int { return int(min(chunkBytes, f.Size-int64(i)*chunkBytes)) }
 
-// sound reports whether p has the size and the checksum of chunk i.
-func (f *fileInfo) sound(i int, p []byte) bool {
+// chunkIsIntact reports whether p has the size and the checksum of chunk i.
+func (f *fileInfo) chunkIsIntact(i int, p []byte) bool {
 	return len(p) == f.chunkSize(i) && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])
 }
 

@@ -20,7 +20,7 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	defer f.changes.Unlock()
 	name := publishedName(m.last, m.mark)
 	target := path.Join(f.dir, name)
-	if snap := f.supersedes(m); snap != nil { // a snapshot of the same state was published in the meantime
+	if snap := f.acquireSuperseding(m); snap != nil { // a snapshot of the same state was published in the meantime
 		defer f.release(snap)
 		return snap.manifest.meta(), failed("remove "+dir, f.removeTree(dir))
 	}

@@ -19,7 +19,7 @@ type reader struct {
 
 // Open opens a snapshot for reading.
 func (f *Files) Open(last raft.LogID) (Reader, error) {
-	snap, err := f.use(last)
+	snap, err := f.acquire(last)
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 		return nil, err
 	}
 	for _, meta := range s.All() {
-		if snap, err := s.use(meta.Last); err == nil {
+		if snap, err := s.acquire(meta.Last); err == nil {
 			donors = append(donors, donor{path.Join(s.dir, snap.name), snap.manifest, snap})
 		}
 	}

@@ -21,7 +21,7 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 			"cluster %q, group %q", raft.ErrWrongCluster, cluster, group, f.o.Cluster, f.o.Group)
 	}
 	gone := reply{chunkID: id, gone: true}
-	snap, err := f.use(id.last)
+	snap, err := f.acquire(id.last)
 	if errors.Is(err, ErrGone) {
 		return encodeReply(gone, replyBuffer(into, 0)), nil
 	}

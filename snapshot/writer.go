@@ -55,7 +55,7 @@ func (f *Files) Create(meta raft.SnapshotMeta) (Writer, error) {
 
 // create begins the snapshot that m describes, in a new directory.
 func (f *Files) create(m *manifest) (*writer, error) {
-	if snap := f.supersedes(m); snap != nil {
+	if snap := f.acquireSuperseding(m); snap != nil {
 		f.release(snap)
 		return nil, fmt.Errorf("snapshot %v already exists: %w", m.last, fs.ErrExist)
 	}
