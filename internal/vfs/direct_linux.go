@@ -22,7 +22,7 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 	if err != nil {
 		return nil, wrapDirectError(err)
 	}
-	kind := systemOf(f)
+	kind := fsTypeOf(f)
 	if kind == ext4 || kind == xfs || kind == overlay && !onBtrfs(f) && WhyCopied(f) == "" {
 		return osDirect{f}, nil
 	}
@@ -105,7 +105,7 @@ func (o osFile) prefetch(offset, size int64) {
 // zeroRange is supported only on ext4. XFS frees the range and then allocates it again, so on a full disk another
 // program could take the space in between.
 func (o osFile) zeroRange(offset, size int64) error {
-	if systemOf(o.f) != ext4 {
+	if fsTypeOf(o.f) != ext4 {
 		return errors.ErrUnsupported
 	}
 	const mode = 0x10 // FALLOC_FL_ZERO_RANGE

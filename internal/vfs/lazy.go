@@ -46,13 +46,13 @@ func (l *lazy) syncParents() error {
 
 func (l *lazy) List(dir string) ([]string, error) {
 	names, err := l.FS.List(dir)
-	return names, l.excuse(dir, err)
+	return names, l.ignoreMissingDir(dir, err)
 }
 
-func (l *lazy) SyncDir(dir string) error { return l.excuse(dir, l.FS.SyncDir(dir)) }
+func (l *lazy) SyncDir(dir string) error { return l.ignoreMissingDir(dir, l.FS.SyncDir(dir)) }
 
-// excuse returns err, or nil if err only reports that l.dir has not been created yet.
-func (l *lazy) excuse(dir string, err error) error {
+// ignoreMissingDir returns err, or nil if err only reports that l.dir has not been created yet.
+func (l *lazy) ignoreMissingDir(dir string, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if dir == l.dir && !l.durable && errors.Is(err, fs.ErrNotExist) {
@@ -61,4 +61,4 @@ func (l *lazy) excuse(dir string, err error) error {
 	return err
 }
 
-func (*lazy) Lock(string, string) (Lock, error) { return unwritten{}, nil }
+func (*lazy) Lock(string, string) (Lock, error) { return discardingFile{}, nil }

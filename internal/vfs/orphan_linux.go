@@ -6,7 +6,7 @@ import "syscall"
 // proves nothing on a stacked file system such as an overlay, where a memory mapping references the underlying file
 // instead.
 func (o osFile) Orphaned() (sole bool) {
-	if kind := systemOf(o.f); kind != ext4 && kind != xfs && kind != btrfs && kind != tmpfs {
+	if kind := fsTypeOf(o.f); kind != ext4 && kind != xfs && kind != btrfs && kind != tmpfs {
 		return false
 	}
 	err := call(o.f, "fstat", func(fd int) error {

@@ -24,60 +24,60 @@ func (r readOnly) List(dir string) ([]string, error) {
 	return names, err
 }
 
-func (readOnly) Create(string) (File, error) { return unwritten{}, nil }
+func (readOnly) Create(string) (File, error) { return discardingFile{}, nil }
 
 func (r readOnly) Open(name string) (File, error) {
 	f, err := r.OpenRead(name)
 	if err != nil {
 		return nil, err
 	}
-	return unwritten{f}, nil
+	return discardingFile{f}, nil
 }
 
 func (readOnly) Link(string, string) error   { return nil }
 func (readOnly) Rename(string, string) error { return nil }
 func (readOnly) Remove(string) error         { return nil }
 func (readOnly) SyncDir(string) error        { return nil }
-func (readOnly) OpenDir(string) (Dir, error) { return unwritten{}, nil }
+func (readOnly) OpenDir(string) (Dir, error) { return discardingFile{}, nil }
 
 // Lock returns a dummy lock where no process can write: on a disk that is mounted read-only, and in a directory that
 // does not exist.
 func (r readOnly) Lock(name, holder string) (Lock, error) {
 	l, err := r.FS.Lock(name, holder)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrNotExist) {
-		return unwritten{}, nil
+		return discardingFile{}, nil
 	}
 	return l, err
 }
 
-// unwritten is a file that discards all writes. If file is nil, it reads as an empty file.
-type unwritten struct{ file File }
+// discardingFile is a file that discards all writes. If file is nil, it reads as an empty file.
+type discardingFile struct{ file File }
 
-func (u unwritten) ReadAt(p []byte, at int64) (int, error) {
+func (u discardingFile) ReadAt(p []byte, at int64) (int, error) {
 	if u.file == nil {
 		return 0, io.EOF
 	}
 	return u.file.ReadAt(p, at)
 }
 
-func (u unwritten) Size() (int64, error) {
+func (u discardingFile) Size() (int64, error) {
 	if u.file == nil {
 		return 0, nil
 	}
 	return u.file.Size()
 }
 
-func (u unwritten) Close() error {
+func (u discardingFile) Close() error {
 	if u.file == nil {
 		return nil
 	}
 	return u.file.Close()
 }
 
-func (unwritten) Check() error                           { return nil }
-func (unwritten) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
-func (unwritten) Truncate(int64) error                   { return nil }
-func (unwritten) Allocate(int64) error                   { return nil }
-func (unwritten) Sync() error                            { return nil }
-func (unwritten) SyncData() error                        { return nil }
-func (unwritten) WriteBack(int64, int64) error           { return nil }
+func (discardingFile) Check() error                           { return nil }
+func (discardingFile) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
+func (discardingFile) Truncate(int64) error                   { return nil }
+func (discardingFile) Allocate(int64) error                   { return nil }
+func (discardingFile) Sync() error                            { return nil }
+func (discardingFile) SyncData() error                        { return nil }
+func (discardingFile) WriteBack(int64, int64) error           { return nil }

@@ -8,24 +8,24 @@ import (
 	"unsafe"
 )
 
-// system identifies a type of file system by its magic number in statfs(2).
-type system uint32
+// fsType identifies a type of file system by its magic number in statfs(2).
+type fsType uint32
 
 const (
-	ext4     system = 0xef53
-	xfs      system = 0x58465342
-	btrfs    system = 0x9123683e
-	zfs      system = 0x2fc12fc1
-	bcachefs system = 0xca451a4e
-	nilfs    system = 0x3434
-	tmpfs    system = 0x01021994
-	overlay  system = 0x794c7630
+	ext4     fsType = 0xef53
+	xfs      fsType = 0x58465342
+	btrfs    fsType = 0x9123683e
+	zfs      fsType = 0x2fc12fc1
+	bcachefs fsType = 0xca451a4e
+	nilfs    fsType = 0x3434
+	tmpfs    fsType = 0x01021994
+	overlay  fsType = 0x794c7630
 )
 
-// systemOf returns the type of f's file system, or 0 on error.
-func systemOf(f *os.File) system {
+// fsTypeOf returns the type of f's file system, or 0 on error.
+func fsTypeOf(f *os.File) fsType {
 	s := statFS(f)
-	return system(s.Type)
+	return fsType(s.Type)
 }
 
 func statFS(f *os.File) (s syscall.Statfs_t) {
@@ -37,7 +37,7 @@ func statFS(f *os.File) (s syscall.Statfs_t) {
 // file system, but not its inode count, and btrfs is the disk file system that reports a count of 0.
 func onBtrfs(f *os.File) bool {
 	s := statFS(f)
-	return system(s.Type) == btrfs || system(s.Type) == overlay && s.Files == 0
+	return fsType(s.Type) == btrfs || fsType(s.Type) == overlay && s.Files == 0
 }
 
 // noCopyFlag is FS_NOCOW_FL, which chattr +C sets.
@@ -59,7 +59,7 @@ func OverwriteInPlace(f *os.File) {
 
 // WhyCopied returns the reason why overwriting f needs new disk space, or "" if no reason is known.
 func WhyCopied(f *os.File) string {
-	kind := systemOf(f)
+	kind := fsTypeOf(f)
 	if kind == zfs || kind == bcachefs || kind == nilfs {
 		return "the file system copies on write"
 	}
