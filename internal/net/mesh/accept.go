@@ -14,18 +14,18 @@ const (
 	acceptLogPause = time.Minute
 )
 
-// patientListener retries Accept after temporary errors, so any error that it returns is permanent.
-type patientListener struct {
+// retryingListener retries Accept after temporary errors, so any error that it returns is permanent.
+type retryingListener struct {
 	net.Listener
 	t      *Transport
 	warned time.Time // when the last warning was logged; needs no lock, because only one goroutine accepts
 }
 
 // Accept implements [net.Listener].
-func (l *patientListener) Accept() (net.Conn, error) {
+func (l *retryingListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if err == nil || !mayPass(err) {
+		if err == nil || !isTemporary(err) {
 			return conn, err
 		}
 		if time.Since(l.warned) >= acceptLogPause {
@@ -40,10 +40,10 @@ func (l *patientListener) Accept() (net.Conn, error) {
 	}
 }
 
-// mayPass reports whether an error from Accept may be temporary. Besides a lack of resources, accept(2) returns the
+// isTemporary reports whether an error from Accept may be temporary. Besides a lack of resources, accept(2) returns the
 // network errors of a pending connection, which differ between systems. So every system error counts as temporary,
 // unless it means that the socket is not listening.
-func mayPass(err error) bool {
+func isTemporary(err error) bool {
 	const windowsInvalid, windowsNoSocket = 10022, 10038 // WSAEINVAL, WSAENOTSOCK
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno != syscall.EBADF && errno != syscall.EINVAL && errno != syscall.ENOTSOCK &&

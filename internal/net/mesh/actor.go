@@ -18,15 +18,15 @@ type Actor interface {
 	ReceiveAndAct(msgs []raft.Message)
 }
 
-// acting lets an Actor process messages in the stream's goroutine. It stops doing so once several groups use the
+// inlineHandler lets an Actor process messages in the stream's goroutine. It stops doing so once several groups use the
 // transport, because they would delay each other.
-type acting struct {
+type inlineHandler struct {
 	Actor
 	t *Transport
 }
 
 // Receive implements transport.Handler.
-func (a acting) Receive(msgs []raft.Message) {
+func (a inlineHandler) Receive(msgs []raft.Message) {
 	if a.t.severalGroups.Load() {
 		a.Actor.Receive(msgs)
 	} else {
@@ -34,13 +34,13 @@ func (a acting) Receive(msgs []raft.Message) {
 	}
 }
 
-// adopt records that group uses the transport, and returns the handler to register in place of h.
-func (t *Transport) adopt(group raft.GroupID, h transport.Handler) transport.Handler {
+// wrapHandler records that group uses the transport, and returns the handler to register in place of h.
+func (t *Transport) wrapHandler(group raft.GroupID, h transport.Handler) transport.Handler {
 	if !t.firstGroup.CompareAndSwap(nil, &group) && *t.firstGroup.Load() != group {
 		t.severalGroups.Store(true)
 	}
 	if a, ok := h.(Actor); ok {
-		return acting{a, t}
+		return inlineHandler{a, t}
 	}
 	return h
 }

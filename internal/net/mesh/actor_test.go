@@ -19,10 +19,10 @@ func (a *notedActor) ReceiveAndAct([]raft.Message) { a.acted = append(a.acted, t
 func TestOnlyALoneGroupActsInTheStreamsGoroutine(t *testing.T) {
 	var mesh Transport
 	var a notedActor
-	mesh.adopt("a", &a).Receive(nil)
-	restarted := mesh.adopt("a", &a)
+	mesh.wrapHandler("a", &a).Receive(nil)
+	restarted := mesh.wrapHandler("a", &a)
 	restarted.Receive(nil)
-	mesh.adopt("b", &a).Receive(nil)
+	mesh.wrapHandler("b", &a).Receive(nil)
 	restarted.Receive(nil)
 	require.Equal(t, []bool{true, true, false, false}, a.acted)
 }

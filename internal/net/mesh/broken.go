@@ -56,7 +56,7 @@ func (in *inbound) onEnd(finished bool) {
 		if finished || in.t.controlStreams.has(id) {
 			continue
 		}
-		p := in.wayBack(group, id)
+		p := in.peerToProbe(group, id)
 		if p == nil {
 			in.t.registry.StreamBroken(id)
 			continue
@@ -70,9 +70,9 @@ func (in *inbound) onEnd(finished bool) {
 	}
 }
 
-// wayBack returns the peer through which sender id can be probed, or nil. The address that the sender advertises is
+// peerToProbe returns the peer through which sender id can be probed, or nil. The address that the sender advertises is
 // used only if local members also send to it, since an address such as ":7000" would lead back to this process.
-func (in *inbound) wayBack(group raft.GroupID, id raft.PeerID) *peer {
+func (in *inbound) peerToProbe(group raft.GroupID, id raft.PeerID) *peer {
 	if p := in.t.kept.find(group, id); p != nil {
 		return p
 	}

@@ -22,13 +22,13 @@ type tlsFiles struct {
 	o     *Options
 	paths [3]string // certificate, key, authorities
 
-	mu      sync.Mutex
-	used    *fileSet
-	cluster string
-	groups  map[raft.GroupID]raft.PeerID
-	ids     map[raft.PeerID]int // the members that the certificate must name, each with its number of groups
-	host    string              // the host in [Transport.Addr]
-	told    string              // the problem that was logged last
+	mu          sync.Mutex
+	used        *fileSet
+	cluster     string
+	groups      map[raft.GroupID]raft.PeerID
+	ids         map[raft.PeerID]int // the members that the certificate must name, each with its number of groups
+	host        string              // the host in [Transport.Addr]
+	lastWarning string              // the problem that was logged last
 }
 
 // fileSet is the parsed content of the three TLS files at one time.
@@ -105,7 +105,7 @@ func (f *tlsFiles) refresh() {
 		f.warn("unreadable blocks in the certificate files are skipped, and peers that need them are "+
 			"refused: repair or remove them", errors.Join(next.skipped...))
 	case err == nil:
-		f.used, f.told = next, ""
+		f.used, f.lastWarning = next, ""
 	case next == nil || next != f.used && f.check(f.used) == nil:
 		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
 	default: // the files in use fail too, and peers may trust more authorities than this process does
@@ -115,8 +115,8 @@ func (f *tlsFiles) refresh() {
 }
 
 func (f *tlsFiles) warn(message string, err error) {
-	if problem := message + err.Error(); problem != f.told {
-		f.told = problem
+	if problem := message + err.Error(); problem != f.lastWarning {
+		f.lastWarning = problem
 		f.o.Logger.Warn(f.o.name+": "+message, "certificate", f.paths[0], "error", err.Error())
 	}
 }

@@ -74,15 +74,15 @@ func (in *inbound) receive() error {
 			in.conn.Consumed(f.Bytes)
 			in.deliver(&f)
 		}
-		if err := in.confirm(&f, partial); err != nil {
+		if err := in.sendPongIfDue(&f, partial); err != nil {
 			return err
 		}
 	}
 }
 
-// confirm answers a ping with a pong. On a slow link, pings are delayed behind data, so data on the bulk stream is
+// sendPongIfDue answers a ping with a pong. On a slow link, pings are delayed behind data, so data on the bulk stream is
 // also acknowledged with a pong, up to four times per ping interval.
-func (in *inbound) confirm(f *Incoming, partial bool) error {
+func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
 	o := in.t.o
 	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&
 		time.Since(in.pongedAt) >= o.Times.Ping/4

@@ -11,7 +11,7 @@ func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) 
 	return func(o *Options) {
 		next := o.lookup
 		o.lookup = func(ctx context.Context, host string) ([]net.IPAddr, error) {
-			if addrs, err := f(ctx, host); err == nil || isGone(err) {
+			if addrs, err := f(ctx, host); err == nil || isNotFound(err) {
 				return addrs, err
 			}
 			return next(ctx, host)
@@ -28,7 +28,7 @@ func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) 
 func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	usual := net.DefaultResolver
 	addrs, err := usual.LookupIPAddr(ctx, host)
-	if !isGone(err) {
+	if !isNotFound(err) {
 		return addrs, err
 	}
 	dial := new(net.Dialer).DialContext

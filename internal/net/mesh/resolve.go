@@ -39,7 +39,7 @@ func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
 	addrs, err := p.resolver.resolve(ctx, p.t, host)
-	if addrs = p.source.after(addrs); len(addrs) == 0 {
+	if addrs = p.source.appendTo(addrs); len(addrs) == 0 {
 		return nil, err
 	}
 	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
@@ -78,15 +78,15 @@ func (r *resolver) lookup(t *Transport, host string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// "Not found" also replaces the cached addresses, which may belong to another host by now.
-	if err == nil || isGone(err) {
+	if err == nil || isNotFound(err) {
 		r.addrs = addrs
 	}
 	close(r.done)
 	r.err, r.done = err, nil
 }
 
-// isGone reports whether the error of a look-up says that the name does not exist.
-func isGone(err error) bool {
+// isNotFound reports whether the error of a look-up says that the name does not exist.
+func isNotFound(err error) bool {
 	dns, ok := errors.AsType[*net.DNSError](err)
 	return ok && dns.IsNotFound
 }

@@ -30,8 +30,8 @@ func (s *source) note(c *Conn, lane string) {
 	}
 }
 
-// after returns addrs, the peer's addresses from DNS, followed by its source address if that is worth trying.
-func (s *source) after(addrs []net.IPAddr) []net.IPAddr {
+// appendTo returns addrs, the peer's addresses from DNS, followed by its source address if that is worth trying.
+func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ip := s.conn.origin()

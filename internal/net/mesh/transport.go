@@ -92,7 +92,7 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	if o.TLS != nil {
 		t.Spawn(t.watchCertificate)
 	}
-	return &patientListener{Listener: listener, t: t}, nil
+	return &retryingListener{Listener: listener, t: t}, nil
 }
 
 // Context returns a context that Close cancels.
@@ -169,7 +169,7 @@ func (t *Transport) Addr() string { return t.addr }
 
 // Register implements [transport.Transport].
 func (t *Transport) Register(m transport.Member, h transport.Handler) error {
-	err := t.registry.Register(m, t.adopt(m.Group, h))
+	err := t.registry.Register(m, t.wrapHandler(m.Group, h))
 	if err == nil {
 		t.o.files.register(m, t.Addr())
 	}

@@ -81,7 +81,7 @@ func (s *outbound) onPong(partial bool) {
 	w := &s.watchdog
 	w.mu.Lock()
 	if !w.largeAt.IsZero() {
-		s.l.judgeSpeed(w.largeAt, time.Since(w.heard), partial)
+		s.l.updateLateAt(w.largeAt, time.Since(w.heard), partial)
 	}
 	w.heard, w.partial = time.Now(), partial
 	if len(w.pings) > 0 {
@@ -106,9 +106,9 @@ func (s *outbound) reportProgress() {
 // The link may be too slow to carry one piece within the timeout, in which case no attempt would ever succeed.
 const slowLinkFactor = 4
 
-// judgeSpeed updates l.lateAt after a pong on a stream that has carried large frames since largeAt. If those frames
+// updateLateAt updates l.lateAt after a pong on a stream that has carried large frames since largeAt. If those frames
 // arrive without a late pong, the previous stream was broken rather than slow, and the normal timeout is restored.
-func (l *lane) judgeSpeed(largeAt time.Time, silence time.Duration, partial bool) {
+func (l *lane) updateLateAt(largeAt time.Time, silence time.Duration, partial bool) {
 	switch limit, lateAt := l.t.o.Times.Silence, l.lateAt.Load(); {
 	case silence >= limit:
 		l.lateAt.Store(new(time.Now()))
