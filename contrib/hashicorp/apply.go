@@ -66,7 +66,7 @@ func (r *Raft) VerifyLeader() Future {
 		return finished(err)
 	}
 	return async(func() error {
-		ctx, cancel := r.tenure(s, 0)
+		ctx, cancel := r.leadershipContext(s, 0)
 		defer cancel()
 		_, err := r.Node().Read(ctx)
 		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
@@ -88,9 +88,9 @@ func (r *Raft) leading() (node.Status, error) {
 	return s, ErrNotLeader
 }
 
-// tenure returns a context that is canceled a grace period after the leadership described by s ends. Without it,
+// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends. Without it,
 // calls of the node would wait indefinitely for the next leader.
-func (r *Raft) tenure(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
+func (r *Raft) leadershipContext(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.life)
 	go func() {
 		defer cancel()

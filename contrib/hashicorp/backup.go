@@ -41,7 +41,7 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	if err != nil {
 		return err
 	}
-	ctx, cancel := r.tenure(s, 0)
+	ctx, cancel := r.leadershipContext(s, 0)
 	defer cancel()
 	gap := meta.Index - min(meta.Index, uint64(s.Last))
 	if gap > maxIndexGap {

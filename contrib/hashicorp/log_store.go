@@ -229,16 +229,16 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 			s.base.Store(max(s.base.Load(), uint64(w.Compact), uint64(w.Reset.Index)))
 		}
 		if s.failure == nil {
-			s.reportWayBack()
+			s.warnOfRestoreEntries()
 		}
 		batch = batch[n:]
 	}
 	return s.failure
 }
 
-// reportWayBack logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft, and
+// warnOfRestoreEntries logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft, and
 // when they have been compacted.
-func (s *logStore) reportWayBack() {
+func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
 	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
 	case s.restoring && !was:

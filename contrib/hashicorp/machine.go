@@ -57,9 +57,9 @@ func abandon() { panic(ErrRaftShutdown) }
 // removedPause is how often a removed server checks whether it has been added again.
 const removedPause = 50 * time.Millisecond
 
-// awaitTurn blocks until the committed entry id may be applied: it is in the LogStore, and this server is not
+// awaitApplicable blocks until the committed entry id may be applied: it is in the LogStore, and this server is not
 // removed.
-func (m *machine) awaitTurn(id jraft.LogID) {
+func (m *machine) awaitApplicable(id jraft.LogID) {
 	// A removed server waits until it is added again. The exception is entries of a term that it led, because callers
 	// are waiting for their results.
 	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
@@ -80,8 +80,8 @@ func (m *machine) awaitTurn(id jraft.LogID) {
 func (m *machine) has(i jraft.Index) bool { return uint64(i) <= m.ahead.Load() }
 
 func (m *machine) Apply(e jraft.Entry) any {
-	m.awaitTurn(e.ID())
-	m.lockSound()
+	m.awaitApplicable(e.ID())
+	m.lockRestored()
 	defer m.mu.Unlock()
 	if l := m.admit(&e); l != nil {
 		defer metrics.since(time.Now(), "fsm", "apply")
@@ -119,7 +119,7 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 		return
 	}
 	l := m.awaitConfiguration(c)
-	m.lockSound()
+	m.lockRestored()
 	defer m.mu.Unlock()
 	m.changed.Store(true)
 	m.current.Store(uint64(c.Index))
@@ -196,8 +196,8 @@ type batchMachine struct {
 }
 
 func (m batchMachine) ApplyBatch(b *fsm.Batch) error {
-	m.awaitTurn(b.Entries[len(b.Entries)-1].ID())
-	m.lockSound()
+	m.awaitApplicable(b.Entries[len(b.Entries)-1].ID())
+	m.lockRestored()
 	defer m.mu.Unlock()
 	logs, places := make([]*Log, 0, len(b.Entries)), make([]int, 0, len(b.Entries))
 	for i := range b.Entries {

@@ -73,10 +73,10 @@ func (m *machine) install(s storedSnapshot) error {
 	return m.restoreStored(s)
 }
 
-// lockSound locks m.mu once the FSM's state is known. Until then it retries the restore that failed. After a failed
+// lockRestored locks m.mu once the FSM's state is known. Until then it retries the restore that failed. After a failed
 // installation the leader usually resends the snapshot, but a new leader may send entries instead.
-func (m *machine) lockSound() {
-	for !m.tryLockSound() {
+func (m *machine) lockRestored() {
+	for !m.tryLockRestored() {
 		select {
 		case <-time.After(restorePause):
 		case <-m.halt:
@@ -85,7 +85,7 @@ func (m *machine) lockSound() {
 	}
 }
 
-func (m *machine) tryLockSound() (sound bool) {
+func (m *machine) tryLockRestored() (sound bool) {
 	m.mu.Lock()
 	defer func() {
 		if !sound { // also unlocks after a panic
@@ -103,17 +103,17 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	if m.has(last.Index) {
 		return nil
 	}
-	m.awaitTurn(last)
+	m.awaitApplicable(last)
 	if err := m.replaceState(r); err != nil {
 		return err
 	}
-	m.lockSound() // the group has accepted the backup, so retry until this member has restored it too
+	m.lockRestored() // the group has accepted the backup, so retry until this member has restored it too
 	defer m.mu.Unlock()
 	return nil
 }
 
 func (m *machine) replaceState(r fsm.SnapshotReader) error {
-	m.lockSound()
+	m.lockRestored()
 	defer m.mu.Unlock()
 	meta := r.Meta()
 	if wrapper, ok := r.(interface{ Unwrap() snapshot.Reader }); ok {
@@ -134,7 +134,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	if err != nil {
 		return fmt.Errorf("put it into the SnapshotStore: %w", err)
 	}
-	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index}) // a failure is recorded in m.failed, and retried by lockSound
+	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index}) // a failure is recorded in m.failed, and retried by lockRestored
 	return nil
 }
 

@@ -131,7 +131,7 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
 		return 0, ErrLeadershipTransferInProgress
 	}
 	n, conf := r.Node(), r.config.Load()
-	ctx, cancel := r.tenure(s, conf.HeartbeatTimeout) // the change itself may end the leadership
+	ctx, cancel := r.leadershipContext(s, conf.HeartbeatTimeout) // the change itself may end the leadership
 	defer cancel()
 	changes := &changer{r, ctx, s.Configuration, prevIndex}
 	if err := e(changes); err != nil {
@@ -168,7 +168,7 @@ func (r *Raft) transfer(to jraft.PeerID) Future {
 		return finished(err)
 	}
 	return async(func() error {
-		ctx, cancel := r.tenure(s, r.config.Load().ElectionTimeout)
+		ctx, cancel := r.leadershipContext(s, r.config.Load().ElectionTimeout)
 		defer cancel()
 		_, err := r.Node().TransferLeadership(ctx, to)
 		for err == nil && r.CurrentTerm() == uint64(s.Term) && ctx.Err() == nil {

@@ -305,7 +305,7 @@ func (r *Raft) outside() bool {
 	return !listed
 }
 
-// noteAppended emits the metrics for entries that the LogStore has stored, and passes them to showReceived.
+// noteAppended emits the metrics for entries that the LogStore has stored, and passes them to feedTap.
 func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	if logs[0].Term == r.machine.leads.Load() {
 		metrics.since(begun, "leader", "dispatchLog")
@@ -313,7 +313,7 @@ func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	} else {
 		metrics.since(begun, "rpc", "appendEntries", "storeLogs")
 	}
-	r.showReceived(logs)
+	r.feedTap(logs)
 }
 
 // pause waits briefly, between two polls of a condition that changes within milliseconds and has no event.

@@ -80,7 +80,7 @@ func (r *Raft) runSnapshots() {
 		case <-r.life.Done():
 			return
 		case <-tick:
-			r.dropRestore()
+			r.compactRestore()
 		case <-r.reloaded:
 			if now := r.config.Load().SnapshotInterval; now != interval {
 				interval = now
@@ -97,9 +97,9 @@ func (r *Raft) runSnapshots() {
 	}
 }
 
-// dropRestore compacts the entries of a restore out of the log, so that the member can switch back to hashicorp/raft
+// compactRestore compacts the entries of a restore out of the log, so that the member can switch back to hashicorp/raft
 // again.
-func (r *Raft) dropRestore() {
+func (r *Raft) compactRestore() {
 	last, n := r.logs.lastRestore.Load(), r.Node()
 	if last <= r.logs.base.Load() || uint64(n.Status().Applied) < last {
 		return

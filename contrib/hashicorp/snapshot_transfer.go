@@ -229,7 +229,7 @@ func (in *installation) write(reply []byte) error {
 		return err
 	}
 	if head.Offset < 0 && head.Offset >= -int64(len(data)) && in.writer == nil {
-		if err := in.takeLater(data[:-head.Offset]); err != nil {
+		if err := in.switchToLaterState(data[:-head.Offset]); err != nil {
 			return err
 		}
 		head.Offset, data = 0, data[-head.Offset:]
@@ -255,9 +255,9 @@ func (in *installation) Err() error   { return in.err }
 func (in *installation) Bytes() int64 { return in.received.Load() }
 func (in *installation) Done() bool   { return in.done }
 
-// takeLater switches the installation to the later state that the source sends instead of the requested snapshot.
+// switchToLaterState switches the installation to the later state that the source sends instead of the requested snapshot.
 // description is its SnapshotMeta as JSON.
-func (in *installation) takeLater(description []byte) error {
+func (in *installation) switchToLaterState(description []byte) error {
 	var m SnapshotMeta
 	if json.Unmarshal(description, &m) != nil || m.Index <= uint64(in.meta.Last.Index) ||
 		m.Term < uint64(in.meta.Last.Term) {

@@ -20,8 +20,8 @@ import (
 // stagingPriority marks a learner as [Staging].
 const stagingPriority = math.MaxInt32
 
-// joinPatience is the minimum time without progress after which a new voter is added as [Staging] instead.
-const joinPatience = time.Second
+// joinStallTimeout is the minimum time without progress after which a new voter is added as [Staging] instead.
+const joinStallTimeout = time.Second
 
 var errStalled = errors.New("the new voter does not catch up")
 
@@ -60,7 +60,7 @@ func (c *changer) addVoter(p jraft.Peer) error {
 // block in Restore until the call that adds the server has returned.
 func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
 	var last node.PeerStatus
-	for tick, advanced := time.Tick(joinPatience/10), time.Now(); ; {
+	for tick, advanced := time.Tick(joinStallTimeout/10), time.Now(); ; {
 		select {
 		case <-tick:
 		case <-ctx.Done():
@@ -74,7 +74,7 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
 		if p := s.Peers[i]; p.Match > last.Match || p.InstallingBytes > last.InstallingBytes {
 			last, advanced = p, time.Now()
 		}
-		if time.Since(advanced) > max(joinPatience, r.heartbeats(3)) {
+		if time.Since(advanced) > max(joinStallTimeout, r.heartbeats(3)) {
 			return true
 		}
 	}

@@ -149,7 +149,7 @@ func FuzzTransfer(f *testing.F) {
 	f.Add([]byte(`{"Version":1,"Index":2}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _ = decodeChunk(b)
-		_ = (&installation{store: s}).takeLater(b)
+		_ = (&installation{store: s}).switchToLaterState(b)
 		if reply, _ := s.Serve(0, b, nil); len(reply) > 0 {
 			_, data, err := decodeChunk(reply)
 			require.NoError(t, err)

@@ -28,7 +28,7 @@ func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 		for tick := time.Tick(r.config.Load().CommitTimeout); ; {
 			select {
 			case <-tick:
-				r.showReceived(nil)
+				r.feedTap(nil)
 			case <-r.life.Done():
 				return
 			}
@@ -36,8 +36,8 @@ func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	})
 }
 
-// showReceived sends r.tap the AppendEntries call in which a follower of hashicorp/raft would have received entries.
-func (r *Raft) showReceived(entries []*Log) {
+// feedTap sends r.tap the AppendEntries call in which a follower of hashicorp/raft would have received entries.
+func (r *Raft) feedTap(entries []*Log) {
 	if r.tap == nil || r.Node() == nil {
 		return
 	}

@@ -54,7 +54,7 @@ func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte
 	}
 	j, known := g.jobOf(r.ID)
 	if !known {
-		g.wg.Go(func() { j.reply <- g.carryOut(addr, &r) })
+		g.wg.Go(func() { j.reply <- g.runAdminRequest(addr, &r) })
 	}
 	g.mu.Unlock()
 	reply := member.AdminReply{Pending: true}
@@ -112,7 +112,7 @@ func (e *busyError) Unwrap() error { return e.error }
 // Is matches raft.ErrNoLeader, which makes the member retry; see member.AdminClient.
 func (e *busyError) Is(target error) bool { return target == raft.ErrNoLeader }
 
-func (g *group) carryOut(addr string, r *member.AdminRequest) member.AdminReply {
+func (g *group) runAdminRequest(addr string, r *member.AdminRequest) member.AdminReply {
 	patience := r.Patience
 	if patience == 0 {
 		patience = time.Hour

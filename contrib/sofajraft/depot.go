@@ -155,8 +155,8 @@ func (d *depot) addFile(w snapshot.Writer, name string, read source) error {
 	return err
 }
 
-// stock copies the local member's snapshot into the depot, unless the depot already has it.
-func (d *depot) stock(ctx context.Context, t *transport.Registry, meta raft.SnapshotMeta) error {
+// copyFromMember copies the local member's snapshot into the depot, unless the depot already has it.
+func (d *depot) copyFromMember(ctx context.Context, t *transport.Registry, meta raft.SnapshotMeta) error {
 	d.moving.Lock()
 	defer d.moving.Unlock()
 	if _, ok := d.has(meta.Last); ok {

@@ -168,7 +168,7 @@ func (l *link) finish(x *exchange, err error) {
 	defer x.done()
 	r, err := l.receive(x, err)
 	if err != nil {
-		if x.ordered && status.Code(err) == codes.DeadlineExceeded && l.answers() {
+		if x.ordered && status.Code(err) == codes.DeadlineExceeded && l.answeredRecently() {
 			// Reconnect, because a member of sofa-jraft that fails on one entry answers no further entries on that
 			// connection. Don't reconnect for lesser problems, such as a slow heartbeat: if sofa-jraft 1.4.0 is
 			// handling entries when a connection closes, it stops receiving for 15 s.
@@ -199,9 +199,9 @@ func (l *link) warn(x *exchange, err error) {
 	}
 }
 
-// answers reports whether the other member has answered any call, such as a heartbeat, within the last election
+// answeredRecently reports whether the other member has answered any call, such as a heartbeat, within the last election
 // timeout.
-func (l *link) answers() bool {
+func (l *link) answeredRecently() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.answeredAt) < l.electionTimeout

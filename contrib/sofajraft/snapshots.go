@@ -69,7 +69,7 @@ func (g *group) offer(c *bridge.Call) wire.Message {
 	ctx, cancel := context.WithTimeout(g.life, c.Timeout)
 	defer cancel()
 	last := c.Snapshot.Last
-	err := g.depot.stock(ctx, &g.t.Registry, *c.Snapshot)
+	err := g.depot.copyFromMember(ctx, &g.t.Registry, *c.Snapshot)
 	var reader int64
 	if err == nil {
 		reader, err = g.depot.offer(last)

@@ -74,7 +74,7 @@ type Bridge struct {
 	synced   bool // received is valid for the current leader
 
 	number uint64 // the number of the last call, in either direction
-	served []*served
+	served []*incomingCall
 	calls  map[uint64]*call
 	peers  map[raft.PeerID]*peer
 	out    Output

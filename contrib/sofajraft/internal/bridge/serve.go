@@ -9,17 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// overtaken is how long an out-of-order AppendEntries waits for its predecessor. gRPC serves each call in its own
+// reorderTimeout is how long an out-of-order AppendEntries waits for its predecessor. gRPC serves each call in its own
 // goroutine, so about one request in a few dozen overtakes another. Rejecting it would cost the leader a probe, and
 // all requests in flight.
-const overtaken = 100 * time.Millisecond
+const reorderTimeout = 100 * time.Millisecond
 
-// patience is how long an incoming call waits for this member's reply. It is shorter than sofa-jraft's timeout of 5
+// replyTimeout is how long an incoming call waits for this member's reply. It is shorter than sofa-jraft's timeout of 5
 // s.
-const patience = 4 * time.Second
+const replyTimeout = 4 * time.Second
 
-// served is an incoming call from another member that has not been answered yet.
-type served struct {
+// incomingCall is an incoming call from another member that has not been answered yet.
+type incomingCall struct {
 	id     uint64
 	from   raft.Peer
 	term   raft.Term
@@ -54,7 +54,7 @@ const (
 )
 
 // answer responds to s, unless s has already been answered.
-func (b *Bridge) answer(s *served, response wire.Message) {
+func (b *Bridge) answer(s *incomingCall, response wire.Message) {
 	if !s.answered {
 		s.answered = true
 		b.out.Answers = append(b.out.Answers, Answer{s.id, response})
@@ -62,12 +62,12 @@ func (b *Bridge) answer(s *served, response wire.Message) {
 }
 
 func (b *Bridge) dropAnswered() {
-	b.served = slices.DeleteFunc(b.served, func(s *served) bool { return s.answered })
+	b.served = slices.DeleteFunc(b.served, func(s *incomingCall) bool { return s.answered })
 }
 
 // Cancel forgets a call, because its caller no longer waits.
 func (b *Bridge) Cancel(id uint64) {
-	b.served = slices.DeleteFunc(b.served, func(s *served) bool { return s.id == id })
+	b.served = slices.DeleteFunc(b.served, func(s *incomingCall) bool { return s.id == id })
 }
 
 // noteTerm records this member's term, and rejects the open calls of leaders from earlier terms.
@@ -87,7 +87,7 @@ func (b *Bridge) noteTerm(term raft.Term) {
 // Serve handles a call from another member. The caller chooses id, which identifies the call's [Answer].
 func (b *Bridge) Serve(now time.Duration, id uint64, request wire.Message) {
 	b.now = now
-	s := &served{id: id, number: b.nextNumber(), until: now + patience}
+	s := &incomingCall{id: id, number: b.nextNumber(), until: now + replyTimeout}
 	s.due = func(b *Bridge) {
 		b.answer(s, s.respond(b.term, false, &wire.Error{Code: wire.Busy,
 			Text: "this member has not answered in time"}))
@@ -132,7 +132,7 @@ func response(term raft.Term, ok bool, e *wire.Error) wire.Message {
 }
 
 // identify parses the sender and the term of a call into s.
-func (s *served) identify(server string, term int64) (err error) {
+func (s *incomingCall) identify(server string, term int64) (err error) {
 	if s.from, err = wire.ParsePeer(server); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *served) identify(server string, term int64) (err error) {
 // serveVote passes a vote request to this member. sofa-jraft does not mark the requests of a leadership transfer, and
 // grants votes whether or not there is a leader. So every real vote is treated as a transfer, which ignores a current
 // leader. A pre-vote is not.
-func (b *Bridge) serveVote(s *served, r *wire.RequestVoteRequest) error {
+func (b *Bridge) serveVote(s *incomingCall, r *wire.RequestVoteRequest) error {
 	last, err := wire.ParseLogID(r.LastLogTerm, r.LastLogIndex)
 	if err == nil {
 		err = s.identify(r.Server, r.Term)
@@ -177,13 +177,13 @@ const (
 	maxTermStep = 1 << 24
 )
 
-// leads records the sender of s as the leader of its term. If the sender can't be that leader, leads rejects the call
+// acceptLeader records the sender of s as the leader of its term. If the sender can't be that leader, it rejects the call
 // and returns false.
 //
 // Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote
 // is durable, and may forget it. This member must not see the second leader. The rejection carries a higher term,
 // which ends the disputed term, as a member of sofa-jraft would.
-func (b *Bridge) leads(s *served) bool {
+func (b *Bridge) acceptLeader(s *incomingCall) bool {
 	switch latest := max(b.term, b.leadTerm); {
 	case s.term > max(latest, enoughTerms)+maxTermStep:
 		b.answer(s, s.respond(latest, false, &wire.Error{Code: wire.Invalid,
@@ -202,7 +202,7 @@ func (b *Bridge) leads(s *served) bool {
 	return true
 }
 
-func (b *Bridge) serveAppend(s *served, r *wire.AppendEntriesRequest) error {
+func (b *Bridge) serveAppend(s *incomingCall, r *wire.AppendEntriesRequest) error {
 	err := s.identify(r.Server, r.Term)
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func (b *Bridge) serveAppend(s *served, r *wire.AppendEntriesRequest) error {
 	if err != nil {
 		return err
 	}
-	if !b.leads(s) {
+	if !b.acceptLeader(s) {
 		return nil
 	}
 	if s.kind = entries; len(list) == 0 && r.Data == nil {
@@ -235,19 +235,19 @@ func (b *Bridge) serveAppend(s *served, r *wire.AppendEntriesRequest) error {
 		return nil
 	}
 	giveUp := s.due
-	s.overtakes, s.until = true, b.now+min(overtaken, b.o.ElectionTimeout/4)
+	s.overtakes, s.until = true, b.now+min(reorderTimeout, b.o.ElectionTimeout/4)
 	s.due = func(b *Bridge) {
-		s.until, s.due, s.overtakes = b.now+patience, giveUp, false
+		s.until, s.due, s.overtakes = b.now+replyTimeout, giveUp, false
 		pass()
 	}
 	return nil
 }
 
 // probe returns the probe number that matches this member's rejection to s.
-func (s *served) probe() uint32 { return uint32(s.number) | 1<<31 }
+func (s *incomingCall) probe() uint32 { return uint32(s.number) | 1<<31 }
 
 // passAppend delivers a request to this member, and then any out-of-order requests that were waiting for it.
-func (b *Bridge) passAppend(s *served, body *message.AppendEntries) {
+func (b *Bridge) passAppend(s *incomingCall, body *message.AppendEntries) {
 	if s.kind == heartbeat {
 		// The AppendEntries delivers the commit index. The Heartbeat produces the reply, which does not wait for the
 		// disk.
@@ -292,7 +292,7 @@ func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 // passRest delivers the entries of s after index match, which this member has acknowledged. The member accepts none
 // of a request's entries if they begin before its log, and expects the leader to continue after match. But a Java
 // leader would repeat the same request.
-func (b *Bridge) passRest(s *served, match raft.Index) {
+func (b *Bridge) passRest(s *incomingCall, match raft.Index) {
 	n := match - s.prev
 	rest := *s.body
 	rest.Prev, rest.Entries = rest.Entries[n-1].ID(), rest.Entries[n:]
@@ -319,7 +319,7 @@ func (b *Bridge) answerHeartbeat(m *raft.Message, r *message.HeartbeatReply) {
 
 // serveTimeoutNow passes the request to this member. The response has the leader's own term, so it does not depose
 // the leader: the member first checks with a pre-vote that it would win.
-func (b *Bridge) serveTimeoutNow(s *served, r *wire.TimeoutNowRequest) error {
+func (b *Bridge) serveTimeoutNow(s *incomingCall, r *wire.TimeoutNowRequest) error {
 	if err := s.identify(r.Server, r.Term); err != nil {
 		return err
 	}
@@ -336,7 +336,7 @@ func notLeader() *wire.Error {
 	return &wire.Error{Code: wire.NoLeader, Text: "this member does not lead"}
 }
 
-func (b *Bridge) serveRead(s *served, r *wire.ReadIndexRequest) error {
+func (b *Bridge) serveRead(s *incomingCall, r *wire.ReadIndexRequest) error {
 	if err := s.identify(r.Server, int64(max(b.term, 1))); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 
 const never = time.Duration(math.MaxInt64)
 
-func (b *Bridge) serveInstall(s *served, r *wire.InstallSnapshotRequest) error {
+func (b *Bridge) serveInstall(s *incomingCall, r *wire.InstallSnapshotRequest) error {
 	meta, err := wire.ParseMeta(&r.Meta)
 	if err == nil {
 		err = s.identify(r.Server, r.Term)
@@ -23,7 +23,7 @@ func (b *Bridge) serveInstall(s *served, r *wire.InstallSnapshotRequest) error {
 	if err != nil {
 		return err
 	}
-	if !b.leads(s) {
+	if !b.acceptLeader(s) {
 		return nil
 	}
 	for _, old := range b.served {
