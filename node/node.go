@@ -12,15 +12,15 @@ import (
 // concurrently.
 type Node struct {
 	replica *replica.Replica
-	host    *Host // nil: it was made by Start
+	host    *Host // nil for a standalone member, which the function Start creates
 	opts    Options
-	actor   actor // nil: the state machine is none
+	actor   actor // nil unless the state machine is an actor
 
-	translated atomic.Pointer[translation] // see statusOf
+	translated atomic.Pointer[translation] // the cache of statusOf
 	refused    refusals
 }
 
-// newNode returns a member with the replica that create makes. It does not run yet.
+// newNode returns a Node around the replica that create returns. The member is not running yet.
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
 	o := &n.opts
@@ -43,8 +43,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 	return n
 }
 
-// owner is a Node as its replica sees it. It is a type of its own to keep these methods out of
-// Node's public ones.
+// owner implements replica.Owner for a Node. It is a separate type so that Node does not export these methods.
 type owner struct{ node *Node }
 
 // Authorize implements replica.Owner.
@@ -55,7 +54,7 @@ func (o owner) Authorize(from raft.PeerID, a replica.Action) error {
 // CheckFirst implements replica.Owner.
 func (o owner) CheckFirst() error { return o.node.opts.checkFirstPeers() }
 
-// nodeOf returns the Node in front of a replica; nil for nil.
+// nodeOf returns the Node that wraps r, or nil if r is nil.
 func nodeOf(r *replica.Replica) *Node {
 	if r == nil {
 		return nil
@@ -63,7 +62,7 @@ func nodeOf(r *replica.Replica) *Node {
 	return r.Owner().(owner).node
 }
 
-// wrap makes the error that a call returns.
+// wrap builds the error that a call returns.
 func (n *Node) wrap(op string, o raft.Outcome, cause error) error {
 	return n.replica.Wrap(op, o, cause)
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Apply proposes a command until its outcome is final or ctx ends. Tries says what may be repeated.
+// Apply proposes a command, and retries until its outcome is final or ctx ends. tries decides which failures are
+// retried.
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
@@ -46,7 +47,7 @@ func (r *Replica) Apply(
 			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 		}
 		if o.Session != nil && o.Session.Op == message.SessionBegin {
-			// The lost attempt may arrive late, when this session has expired, and must not revive it.
+			// Use a new session ID: the lost attempt may arrive after the session has expired, and must not revive it.
 			o.Session.ID = NewSessionID()
 		}
 	}
@@ -77,8 +78,7 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions) (Re
 	return result, err
 }
 
-// Submit does the work of node.Node.Submit. With an error, which is about the options, it refuses
-// the command.
+// Submit implements node.Node.Submit. A non-nil err, from validating the options, rejects the command.
 func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error) {
 	if err == nil {
 		err = r.CheckMember()
@@ -89,7 +89,7 @@ func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error)
 	r.submit(cmd, done, o, err)
 }
 
-// submit queues a command that was admitted or, with an error, refuses one that was not.
+// submit queues an admitted command. If err is not nil, the command was not admitted, and submit rejects it.
 func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error) {
 	if err != nil {
 		r.callbacks.add(r, refusal{done: done, err: r.notAdmitted(err)})
@@ -102,17 +102,18 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	}
 }
 
-// awaitRetryOf waits for what a retry needs. Leader and applied are from before the last attempt.
+// awaitRetryOf waits until a failed command is worth retrying. leader and applied are the values from before the failed
+// attempt.
 func (r *Replica) awaitRetryOf(
 	ctx context.Context, retry member.Retry, leader raft.Peer, applied raft.Index,
 ) error {
 	switch retry {
 	case member.RetryTransfer:
-		// This member does not learn that a transfer has failed, so it has to try from time to time.
+		// This member is not told when a transfer fails, so it must retry periodically.
 		return r.awaitOtherLeader(ctx, leader, r.heartbeatInterval())
 	case member.RetryProgress:
-		// Callers that are refused at the same time come back one after the other. The leader may have
-		// room again without any progress here, so the pause has a limit.
+		// Wait for a random amount of progress, so that callers that were rejected together retry at different times.
+		// The wait has a timeout, because the leader may have capacity again without any progress on this member.
 		pause, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))
@@ -124,28 +125,28 @@ func (r *Replica) awaitRetryOf(
 	return r.awaitRetry(ctx)
 }
 
-// Result is the outcome of a command that was applied, as node.Result documents it.
+// Result is the outcome of an applied command. See node.Result.
 type Result struct {
 	Index raft.Index
 	Term  raft.Term
 	Value any
 }
 
-// Callback is told the outcome of a command that was submitted, once.
+// Callback receives the outcome of a submitted command. Done is called exactly once.
 type Callback interface{ Done(Result, error) }
 
 // CommandOptions say how a command is proposed. The options of node.Node.Apply set them.
 type CommandOptions struct {
 	ExpectTerm raft.Term
 	NoForward  bool
-	Session    *message.Session // the command belongs to a session; nil: to none
+	Session    *message.Session // nil if the command belongs to no session
 	Version    uint32
 
 	waitForRoom bool
-	restore     bool // the command is a part of a backup: a message.RestoreChunk
+	restore     bool // the command is a message.RestoreChunk, a part of a backup
 }
 
-// kind returns the kind of the command's entry; 0: an ordinary command.
+// kind returns the kind of the command's entry, or 0 for an ordinary command.
 func (o *CommandOptions) kind() raft.EntryKind {
 	switch {
 	case o.restore:
@@ -156,7 +157,7 @@ func (o *CommandOptions) kind() raft.EntryKind {
 	return 0
 }
 
-// bytes returns how much data the command's entry has.
+// bytes returns the size of the data in the command's entry.
 func (o *CommandOptions) bytes(cmd []byte) int {
 	if o.Session != nil {
 		return message.SessionHead + len(cmd)
@@ -164,7 +165,7 @@ func (o *CommandOptions) bytes(cmd []byte) int {
 	return len(cmd)
 }
 
-// NewSessionID returns an id that nobody can guess.
+// NewSessionID returns a cryptographically random session ID.
 func NewSessionID() raft.SessionID {
 	var b [message.SessionIDBytes * 6 / 8]byte
 	_, _ = rand.Read(b[:]) // never fails

@@ -14,32 +14,33 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Options are what a replica is made of. They are valid, and have their defaults. node.Options
-// documents the fields of the same names.
+// Options configure a replica. They must be validated, and have their defaults filled in. node.Options documents the
+// fields of the same names.
 type Options struct {
 	ID      raft.PeerID
 	Group   raft.GroupID
 	Cluster string
 	Dir     string
 
-	First       raft.Configuration // the peers and learners that the group begins with
-	FirstIndex  raft.Index         // of the entry with First; 0: 1
-	NeverFounds bool               // the replica may not found the group from First
+	First       raft.Configuration // the group's initial voters and learners
+	FirstIndex  raft.Index         // the index of the initial configuration entry; 0 means 1
+	NeverFounds bool               // the replica must not bootstrap the group
 	Origin      uint32
 
 	Witness      bool
 	StateMachine fsm.StateMachine // nil for a witness
 	Transport    transport.Transport
-	Store        logmanager.Store // nil: files in Dir, or the log of the Host
-	Snapshots    snapshot.Store   // nil: files in Dir
+	Store        logmanager.Store // if nil, files in Dir or the Host's log are used
+	Snapshots    snapshot.Store   // if nil, files in Dir are used
 	Logger       *slog.Logger
 	Owner        Owner
 
-	Labels         map[string]string
-	Version        uint32
-	HoldsVersion   func() bool // if it says so, the group's version does not rise; may be nil
+	Labels  map[string]string
+	Version uint32
+	// HoldsVersion, if not nil, keeps the group's version from rising for as long as it returns true.
+	HoldsVersion   func() bool
 	VerifyInterval time.Duration
-	Schema         string // see core.Options
+	Schema         string // describes the commands that the state machine can apply, see core.Options
 	CheckCommand   func(cmd []byte, schema string, version uint32) error
 	// Trier is the state machine if it may ask for a trial of a command, and otherwise nil.
 	Trier            Trier
@@ -48,25 +49,27 @@ type Options struct {
 	StrictMembership bool
 
 	MaxCommandBytes int
-	MaxPendingBytes int64 // with the frames
-	MaxEntryBytes   int   // that fit into a message
+	MaxPendingBytes int64 // includes the framing of the entries
+	MaxEntryBytes   int   // the size of the entries that fit into one message
 	Replication     replicator.Limits
 }
 
-// Owner is the API in front of a replica. It decides what depends on the user's options.
+// Owner is implemented by the public API that wraps a replica. It makes the decisions that depend on the user's
+// options.
 type Owner interface {
-	// Authorize decides on a request of another member. It is called concurrently.
+	// Authorize returns an error unless the member from may perform the action. It is called concurrently.
 	Authorize(from raft.PeerID, a Action) error
-	// CheckFirst returns why a group can't be founded from Options.First.
+	// CheckFirst returns an error if a group can't be bootstrapped from Options.First.
 	CheckFirst() error
-	// Leads reports a term that the member begins to lead, or 0 for its end. It must not wait.
+	// Leads is called with the term when the member becomes leader, and with 0 when it stops leading. It must not
+	// block.
 	Leads(term raft.Term)
 }
 
-// Action is what another member asks for, besides what Raft itself needs.
+// Action is a request from another member that needs authorization.
 type Action uint8
 
-// The actions, which node.Action documents.
+// The actions that need authorization. See node.Action.
 const (
 	ActionChangePeers Action = iota
 	ActionTransfer
@@ -81,7 +84,7 @@ func actionOf(op member.AdminOp) Action {
 	return ActionChangePeers
 }
 
-// HostOptions are those of node.HostOptions, valid and with their defaults.
+// HostOptions are the fields of node.HostOptions, validated and with their defaults filled in.
 type HostOptions struct {
 	ID        raft.PeerID
 	Cluster   string
@@ -97,23 +100,23 @@ type HostOptions struct {
 	Logger *slog.Logger
 }
 
-// BeatGroup is the name under which Hosts talk to each other. No group may have it.
+// BeatGroup is the reserved group name under which Hosts exchange messages with each other.
 const BeatGroup = liveness.Group
 
 func (o *Options) member() transport.Member {
 	return transport.Member{Cluster: o.Cluster, Group: o.Group, ID: o.ID}
 }
 
-// isFirst reports whether this is one of the first members of the group. Others join it later.
+// isFirst reports whether this member is in the group's initial configuration, rather than joining later.
 func (o *Options) isFirst() bool {
 	_, ok := o.First.Peer(o.ID)
 	return ok
 }
 
-// bootstraps reports whether this member founds the group if it has no log.
+// bootstraps reports whether this member bootstraps the group if it has no log.
 func (o *Options) bootstraps() bool { return !o.NeverFounds && o.isFirst() }
 
-// foreign returns what the transport knows of members of another Raft library; nil: there are none.
+// foreign returns the transport as a transport.Foreign if it connects to members of another Raft library, or else nil.
 func (o *Options) foreign() transport.Foreign {
 	if f, ok := o.Transport.(transport.Foreign); ok && f.Library() != "" {
 		return f
@@ -121,7 +124,7 @@ func (o *Options) foreign() transport.Foreign {
 	return nil
 }
 
-// checkPeer returns the check of new members; nil: there is none.
+// checkPeer returns the transport's function for validating new members, or nil if it has none.
 func (o *Options) checkPeer() func(raft.Peer) error {
 	if f, ok := o.Transport.(transport.Foreign); ok {
 		return f.CheckPeer

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Stop does the work of node.Node.Stop, which documents it.
+// Stop implements node.Node.Stop.
 func (r *Replica) Stop(ctx context.Context) error {
 	r.handOver(ctx)
 	r.End(nil)
@@ -23,10 +23,10 @@ func (r *Replica) Stop(ctx context.Context) error {
 	}
 }
 
-// Done does the work of node.Node.Done, which documents it.
+// Done implements node.Node.Done.
 func (r *Replica) Done() <-chan struct{} { return r.done }
 
-// Err does the work of node.Node.Err, which documents it.
+// Err implements node.Node.Err.
 func (r *Replica) Err() error {
 	if !r.over.Load() {
 		return nil
@@ -34,7 +34,7 @@ func (r *Replica) Err() error {
 	return r.fault
 }
 
-// End makes the member end. With a fault it has failed. Only the first call counts.
+// End starts shutting down the member. A non-nil fault marks the member as failed. Only the first call has an effect.
 func (r *Replica) End(fault error) {
 	r.endOnce.Do(func() {
 		r.fault = fault
@@ -48,7 +48,7 @@ func (r *Replica) End(fault error) {
 // Running reports whether the replica has neither failed nor begun to stop.
 func (r *Replica) Running() bool { return r.life.Err() == nil }
 
-// ended returns the error that calls fail with; nil: the member runs.
+// ended returns the error for calls to a stopped or failed member, or nil while the member runs.
 func (r *Replica) ended() error {
 	if !r.over.Load() {
 		return nil
@@ -63,8 +63,8 @@ func endedBy(fault error) error {
 	return fmt.Errorf("%w: %w", raft.ErrFailed, apply.ForCallers(fault))
 }
 
-// CheckMember returns the error of calls that need a group: [raft.ErrRemoved] if this member was
-// removed from its group, see node.Status.Removed; nil if it was not, or was added again.
+// CheckMember returns an error if this member can't serve commands or reads: because it is a witness, or with
+// [raft.ErrRemoved] because it was removed from its group and not added again. See node.Status.Removed.
 func (r *Replica) CheckMember() error {
 	if !r.view.Load().Removed {
 		return r.CheckFull()
@@ -72,7 +72,7 @@ func (r *Replica) CheckMember() error {
 	return cmp.Or(r.ended(), raft.ErrRemoved)
 }
 
-// catch must be deferred. It turns a panic in a goroutine of the member into the member's fault.
+// catch must be deferred. It recovers from a panic in one of the member's goroutines, and fails the member.
 func (r *Replica) catch(where string) {
 	p := recover()
 	if p == nil {
@@ -81,12 +81,12 @@ func (r *Replica) catch(where string) {
 	r.End(apply.Recovered("the "+where, p))
 }
 
-// Left implements engine.Member. It completes all pending calls before it waits for any goroutine,
-// because a disk or a state machine that hangs must not keep the callers.
+// Left implements engine.Member. It completes all pending calls before it waits for any goroutine, so that a hanging
+// disk or state machine does not block the callers.
 func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
-	r.renewView() // for the last time
+	r.renewView() // the final view is built from this one
 	r.published.Publish(&core.Readable{})
 	r.closeLinks()
 	cause := r.ended()
@@ -115,10 +115,10 @@ func (l *loop) Left(err error) {
 const closeFailed = "raft: closing the log or the snapshots failed; check the disk before the " +
 	"next start"
 
-// finish waits until nothing works for the member any longer. Then its group may get another one.
+// finish waits for all of the member's goroutines and writes. After that, the Host may start a new member of the group.
 func (r *Replica) finish() {
 	r.host.mode.detach(r)
-	_ = r.host.engine.AfterWrites(func() error { return nil }) // or there will be no more writes
+	_ = r.host.engine.AfterWrites(func() error { return nil }) // an error means that no more writes will happen
 	<-r.applier.Ended()
 	r.snapshotter.Wait()
 	r.verifier.running.Wait()
@@ -131,9 +131,9 @@ func (r *Replica) finish() {
 	r.host.release(r)
 }
 
-// drain refuses the calls that the member has not taken. The inbox must be closed.
+// drain fails the calls that were never passed to the member. The inbox must be closed.
 func (l *loop) drain(cause error) {
-	for _, w := range []*work{l.work, l.replica.inbox.take()} { // the first is of a turn that failed
+	for _, w := range []*work{l.work, l.replica.inbox.take()} { // l.work is set only if a turn failed
 		if l.work = w; w != nil {
 			l.member.Refuse(cause, &w.Inputs)
 		}
