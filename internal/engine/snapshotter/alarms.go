@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// never is a time that does not come.
+// never is the deadline of a task that has nothing scheduled.
 const never time.Duration = math.MaxInt64
 
-// alarms wake the tasks of all members at their deadlines, with one timer.
+// alarms wakes the tasks of all members at their deadlines, using a single timer.
 type alarms struct {
 	mu    sync.Mutex
 	tasks taskHeap
-	timer *time.Timer // nil: never needed so far
+	timer *time.Timer // created on first use
 }
 
-// set replaces the deadline of a task. With never, the alarms no longer refer to it.
+// set schedules t to be woken after the given duration, replacing its previous deadline. If after is never, set only
+// removes t.
 func (a *alarms) set(t *task, after time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

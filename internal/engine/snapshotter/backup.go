@@ -21,7 +21,7 @@ func (s *Snapshotter) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMet
 			return meta, nil
 		}
 		s.replaceDamaged()
-		// ErrGone: a newer snapshot has replaced this one before anything was written.
+		// Retry after ErrGone if a newer snapshot has replaced this one. Nothing was written to w in that case.
 		if newest, _ := s.o.Store.Newest(); !errors.Is(err, snapshot.ErrGone) ||
 			newest.Last.Index <= meta.Last.Index {
 			return raft.SnapshotMeta{}, err
@@ -29,7 +29,7 @@ func (s *Snapshotter) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMet
 	}
 }
 
-// backupWriter fails when the caller's context or the member ends.
+// backupWriter is a writer that fails once the caller's context ends or the member stops.
 type backupWriter struct {
 	ctx, life context.Context
 	w         io.Writer

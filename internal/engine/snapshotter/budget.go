@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// budget bounds how many members do one kind of work at a time. A member that waits for its state
-// machine or for a peer has its slot for a limited time, so that it holds up no other member. If it
-// continues after that, it needs a slot again.
+// budget is a semaphore that limits how many members do one kind of snapshot work at a time. A member that waits for
+// its state machine or for a peer keeps its slot only for a limited time, so that it can't block other members. To
+// continue after that, it must acquire a slot again.
 type budget struct {
 	mu       sync.Mutex
 	free     int
-	reserved int // the last free slots are for urgent work
-	// The claims that wait, oldest first; at most one for each member.
+	reserved int // this many of the free slots are kept for urgent work
+	// urgent and routine are the queues of waiting claims, oldest first. Each member has at most one claim.
 	urgent, routine list.List
 }
 
@@ -25,22 +25,23 @@ func (b *budget) congested() bool {
 	return b.urgent.Len() > 0
 }
 
-// claim is the part of one member in a budget, whose lock guards it. One goroutine at a time calls
-// hold and release.
+// claim is one member's request for a slot of a budget. The budget's lock guards it. Only one goroutine at a time may
+// call hold and release.
 type claim struct {
 	budget  *budget
 	held    bool
 	urgent  bool
-	queued  *list.Element // nil: it does not wait
-	granted chan struct{} // closed when the waiting is over
-	expiry  *time.Timer   // nil: none
+	queued  *list.Element // the claim's element in a queue, or nil if it is not waiting
+	granted chan struct{} // closed when the waiting claim gets a slot
+	expiry  *time.Timer   // takes the slot away when it fires; nil if the slot does not expire
 }
 
-// untilReleased is the time for work that waits for the disk only, which all members share.
+// untilReleased makes hold keep a slot without a time limit. It is for work that waits only for the disk, which all
+// members share anyway.
 const untilReleased = 0
 
-// hold waits for a slot unless the claim has one, and keeps it for d from then on. The caller calls
-// release in the end, also after an error.
+// hold acquires a slot, unless the claim already has one, and keeps it for at most d from now. The caller must
+// eventually call release, even after an error.
 func (c *claim) hold(ctx context.Context, d time.Duration) error {
 	if granted := c.request(); granted != nil {
 		select {
@@ -55,7 +56,7 @@ func (c *claim) hold(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// request returns what to wait for; nil: the claim has a slot.
+// request queues the claim if necessary. It returns a channel to wait on, or nil if the claim has a slot.
 func (c *claim) request() <-chan struct{} {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
@@ -76,13 +77,13 @@ func (c *claim) expireAfter(d time.Duration) {
 		defer c.budget.mu.Unlock()
 		if c.expiry == timer {
 			c.leave()
-			c.urgent = true // work that has begun holds memory
+			c.urgent = true // work that has begun holds memory, so it should resume first
 		}
 	})
 	c.expiry = timer
 }
 
-// hurry puts the present or next work of the member before routine work.
+// hurry gives the member's current or next work priority over routine work.
 func (c *claim) hurry() {
 	b := c.budget
 	b.mu.Lock()
@@ -94,7 +95,7 @@ func (c *claim) hurry() {
 	b.grant()
 }
 
-// release ends the work.
+// release gives up the slot, and resets the claim's priority.
 func (c *claim) release() {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
@@ -102,7 +103,7 @@ func (c *claim) release() {
 	c.urgent = false
 }
 
-// leave gives up the slot, or the place in the queue. The caller holds the lock, here and below.
+// leave gives up the slot, or the position in the queue. This and the following methods require the budget's lock.
 func (c *claim) leave() {
 	c.stopExpiry()
 	if c.queued != nil {
@@ -130,7 +131,7 @@ func (c *claim) queue() *list.List {
 	return &c.budget.routine
 }
 
-// grant gives the free slots to the claims that wait.
+// grant assigns the free slots to waiting claims, urgent ones first.
 func (b *budget) grant() {
 	b.grantFrom(&b.urgent, 0)
 	b.grantFrom(&b.routine, b.reserved)

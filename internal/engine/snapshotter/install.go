@@ -19,15 +19,15 @@ import (
 // installer installs snapshots of other members, one at a time.
 type installer struct {
 	task
-	limit *rate.Limiter   // of bytes
-	last  *member.Install // the current or the previous install; nil: none
+	limit *rate.Limiter   // limits the received bytes per second
+	last  *member.Install // the current or the previous install, if any
 
 	mu     sync.Mutex
 	next   source
-	cancel context.CancelFunc // ends the current install; nil: there was none
+	cancel context.CancelFunc // cancels the current install, if any
 }
 
-// source is a snapshot to install, and the member that has it; without a peer: nothing to install.
+// source is a snapshot to install, and the member that has it. A zero peer means that there is nothing to install.
 type source struct {
 	peer raft.Peer
 	meta raft.SnapshotMeta
@@ -37,9 +37,8 @@ func newInstaller(p snapshot.Policy) installer {
 	return installer{limit: newLimiter(p)}
 }
 
-// Install starts to install a snapshot from another member, and aborts the current install; with a
-// zero peer it only does the latter. What was installed so far stays on disk, and is used if it
-// fits.
+// Install aborts the current install, and starts installing a snapshot from another member. With a zero peer it only
+// aborts. The data installed so far stays on disk, and is reused if it matches the new snapshot.
 func (s *Snapshotter) Install(from raft.Peer, meta raft.SnapshotMeta) {
 	i := &s.installer
 	i.mu.Lock()
@@ -71,7 +70,7 @@ func (s *Snapshotter) runInstaller() {
 	}
 }
 
-// install carries out one [member.Install]. No request is in flight when it returns.
+// install executes the steps of one [member.Install]. No request is in flight when it returns.
 func (s *Snapshotter) install(ctx context.Context, from source) {
 	ctx, cancel := context.WithCancel(ctx)
 	i := &install{snapshotter: s, source: from,
@@ -96,11 +95,12 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	i.work.Store(&work{since: s.o.Now()}) // waiting for a slot is work: the leader must not give up
+	// Waiting for a slot counts as activity, so that the leader does not give up on this member.
+	i.work.Store(&work{since: s.o.Now()})
 	if slot.hold(ctx, sourcePatience) != nil {
 		return
 	}
-	helpers.Go(func() { i.holdSource(ctx) })
+	helpers.Go(func() { i.keepSourceAlive(ctx) })
 	for !i.advance(ctx) {
 		if at, ok := i.machine.Deadline(); ok {
 			timer.Reset(max(at-s.o.Now(), 0))
@@ -123,29 +123,30 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}
 }
 
-// install is the current install.
+// install is the state of the current install.
 type install struct {
 	source
 	snapshotter *Snapshotter
 	machine     *member.Install
 	log         *slog.Logger
-	onDisk      atomic.Pointer[snapshot.Installation] // the last one that was opened; nil: none
-	work        atomic.Pointer[work]                  // nil: it waits for the source
+	onDisk      atomic.Pointer[snapshot.Installation] // the installation that was opened last, if any
+	work        atomic.Pointer[work]                  // the current local step, or nil while waiting for the source
 	replies     chan reply
-	inFlight    int // requests
+	inFlight    int // the number of unanswered requests
 	buffers     [][]byte
 	warned      error // the last error that was logged
 
-	throttled bool                     // it waits for its own limit of bytes, or for the source's
-	reminder  atomic.Pointer[reminder] // nil: no request has been answered
-	sentAt    atomic.Int64             // the time of the last request
+	throttled        bool                             // the install waits for its own rate limit, or for the source's
+	keepAliveRequest atomic.Pointer[keepAliveRequest] // nil until a request has been answered
+	sentAt           atomic.Int64                     // the time of the last request
 }
 
-// work is a step of an install, in which it calls the store, or waits for a budget or a limit.
+// work is a local step of an install: a call of the store, or a wait for a budget or a rate limit.
 type work struct{ since time.Duration }
 
-// reminder is the request with the smallest reply so far, usually that for the manifest.
-type reminder struct {
+// keepAliveRequest is the request that keepSourceAlive repeats. It is the one with the smallest reply so far, which is
+// usually the request for the manifest.
+type keepAliveRequest struct {
 	request    []byte
 	replyBytes int
 }
@@ -153,11 +154,11 @@ type reminder struct {
 type reply struct {
 	request member.InstallRequest
 	body    []byte
-	buffer  []byte // to reuse
+	buffer  []byte // can be reused for the next request
 	err     error
 }
 
-// advance does what the machine wants now, and reports whether the install is over.
+// advance executes the steps that are due, and reports whether the install is over.
 func (i *install) advance(ctx context.Context) (over bool) {
 	s := i.snapshotter
 	for ctx.Err() == nil {
@@ -189,7 +190,7 @@ func (i *install) advance(ctx context.Context) (over bool) {
 	return true
 }
 
-// publish makes the installed snapshot the newest one, and passes it to the loop.
+// publish commits the installed snapshot to the store, and passes it to the member's loop.
 func (i *install) publish() error {
 	s := i.snapshotter
 	meta, err := (*i.onDisk.Load()).Commit()
@@ -234,11 +235,12 @@ func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, err
 	})
 }
 
-// onReply passes a reply to the machine, and keeps to the limit of bytes per second.
+// onReply passes a reply to the member.Install, and enforces the rate limit.
 func (i *install) onReply(r reply) {
 	i.inFlight--
-	if best := i.reminder.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
-		i.reminder.Store(&reminder{r.request.Bytes, len(r.body)}) // first: the store may take long
+	if best := i.keepAliveRequest.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
+		// Store this before handling the reply, because writing the reply to disk may take long.
+		i.keepAliveRequest.Store(&keepAliveRequest{r.request.Bytes, len(r.body)})
 	}
 	now := i.snapshotter.o.Now()
 	i.machine.Replied(now, r.request, r.body, r.err)
@@ -254,11 +256,10 @@ func (i *install) onReply(r reply) {
 	}
 }
 
-// sourcePatience is how long an install keeps its slot without a reply. A chunk takes that long at
-// minBytesPerSecond.
+// sourcePatience is how long an install keeps its slot without a reply. One chunk takes that long at minBytesPerSecond.
 const sourcePatience = 30 * time.Second
 
-// charge counts a reply against the budgets of the Host, and waits until they allow more.
+// charge counts a reply against the Host's limits, and waits until they allow the next request.
 func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 	if err := slot.hold(ctx, untilReleased); err != nil {
 		return err
@@ -283,19 +284,19 @@ func (i *install) warn(err error) {
 
 const (
 	progressInterval = 100 * time.Millisecond
-	// holdInterval is well below the minute for which a source keeps a snapshot after a request.
-	holdInterval = 15 * time.Second
+	// keepAliveInterval is well below the minute for which a source keeps a snapshot after a request.
+	keepAliveInterval = 15 * time.Second
 )
 
-// workedFor reports whether the present step has lasted for d.
+// workedFor reports whether the current local step has lasted for at least d.
 func (i *install) workedFor(d time.Duration) bool {
 	w := i.work.Load()
 	return w != nil && i.snapshotter.o.Now()-w.since >= d
 }
 
-// report reports progress, from a goroutine of its own: the store may take long to create, verify
-// or sync files, a chunk may take minutes at a low rate, and the leader stops waiting for a
-// member that makes no progress.
+// report periodically reports the install's progress. It runs in a separate goroutine because the store may take long
+// to create, verify or sync files, a chunk may take minutes at a low rate, and the leader gives up on a member that
+// reports no progress.
 func (i *install) report(ctx context.Context) {
 	reported := int64(0)
 	for sleep(ctx, progressInterval) == nil {
@@ -310,13 +311,13 @@ func (i *install) report(ctx context.Context) {
 	}
 }
 
-// holdSource repeats a request while the install sends none for long. Otherwise the source would
-// remove the snapshot in the meantime, and the same would happen to the next one.
-func (i *install) holdSource(ctx context.Context) {
-	for sleep(ctx, holdInterval) == nil {
+// keepSourceAlive repeats a small request whenever the install has sent none for a long time. Otherwise the source
+// would remove the snapshot in the meantime, and the same would happen to the next snapshot.
+func (i *install) keepSourceAlive(ctx context.Context) {
+	for sleep(ctx, keepAliveInterval) == nil {
 		quiet := i.snapshotter.o.Now() - time.Duration(i.sentAt.Load())
-		if r := i.reminder.Load(); r != nil && quiet >= holdInterval {
-			_, _ = i.call(ctx, r.request, nil) // the next real request reports what is wrong
+		if r := i.keepAliveRequest.Load(); r != nil && quiet >= keepAliveInterval {
+			_, _ = i.call(ctx, r.request, nil) // the next real request reports any error
 		}
 	}
 }

@@ -8,24 +8,27 @@ import (
 )
 
 const (
-	unpacedBytes = 1 << 20 // of each snapshot, so that small ones never wait
-	// leadOverLog is how many times as fast as the log a snapshot is written, at least. By default
-	// the next one is due after a log of three quarters of its size, or more.
+	// The first unpacedBytes of each snapshot are written without a rate limit, so that small snapshots never wait.
+	unpacedBytes = 1 << 20
+	// leadOverLog is the minimum speed of writing a snapshot, as a multiple of the log's growth. That is enough to
+	// finish in time: by default the next snapshot is due only after the log has grown by at least three quarters of
+	// the snapshot's size.
 	leadOverLog = 2
-	// freeingGain is how many times as fast as they are written bytes are freed.
+	// freeingGain is how many times faster old snapshots are deleted than new ones are written.
 	freeingGain = 4
 )
 
-// pacedWriter is a [snapshot.Writer] that calls a function after each piece that it has sent to the
-// disk, also within a large file.
+// pacedWriter is a [snapshot.Writer] that calls a function after each piece that it has written to disk, even within a
+// large file.
 type pacedWriter interface {
 	Pace(wrote func(bytes int) error)
 }
 
-// pace holds one save to the rate of the [pacer], as long as it keeps up with the log.
+// pace limits the writing of one snapshot to the rate of the [pacer], as long as the snapshot keeps up with the log.
 type pace struct {
 	*Snapshotter
-	last     raft.Index // these two are of the cut
+	// last and logBytes are the applier's index and byte count when the state was captured.
+	last     raft.Index
 	logBytes int64
 	written  int64
 }
@@ -34,7 +37,7 @@ func (s *Snapshotter) newPace(cut *apply.Cut) *pace {
 	return &pace{Snapshotter: s, last: cut.Last.Index, logBytes: cut.Bytes}
 }
 
-// wrote follows each piece of the snapshot.
+// wrote is called after each piece of the snapshot is written. It sleeps as long as the rate limit requires.
 func (p *pace) wrote(bytes int) error {
 	if err := p.saver.slot.hold(p.life, machinePatience); err != nil {
 		return err
@@ -42,15 +45,15 @@ func (p *pace) wrote(bytes int) error {
 	if p.written += int64(bytes); p.written <= unpacedBytes {
 		return nil
 	}
-	return sleep(p.life, p.o.Shared.pacer.pause(time.Now(), bytes, p.pressed()))
+	return sleep(p.life, p.o.Shared.pacer.pause(time.Now(), bytes, p.urgent()))
 }
 
-// freed follows each piece of an old snapshot.
+// freed is called after each piece of an old snapshot is deleted. It reports whether to continue.
 func (p *pace) freed(bytes int) bool { return p.wrote(bytes/freeingGain) == nil }
 
-// pressed reports whether pausing would do more harm than good: a log would outgrow its snapshots
-// or its disk, or commands wait for this snapshot.
-func (p *pace) pressed() bool {
+// urgent reports whether the snapshot must be written at full speed, because otherwise a log would outgrow its
+// snapshots or its disk, or because commands are waiting for this snapshot.
+func (p *pace) urgent() bool {
 	p.saver.mu.Lock()
 	logged, due := p.saver.schedule.Since(p.last, p.logBytes)
 	p.saver.mu.Unlock()

@@ -6,41 +6,44 @@ import (
 )
 
 const (
-	// The rates are bytes per second. With less than minRate a large state would be pinned for hours.
+	// The rates are in bytes per second. Below minRate, the point-in-time view of a large state would be held for
+	// hours.
 	firstRate = 64 << 20
 	minRate   = 32 << 20
 
-	paceWindow = 100 * time.Millisecond // in which the rate changes once
-	// quietAfter is the time without a sync after which there are no writes to disturb.
+	paceWindow = 100 * time.Millisecond // the rate changes at most once per window
+	// quietAfter is the time without a sync after which the log counts as idle, so that snapshots need no rate limit.
 	quietAfter = time.Second
-	// paceSlack makes up for timers that fire late.
+	// paceSlack compensates for timers that fire late.
 	paceSlack = 2 * time.Millisecond
 )
 
-// pacer finds the rate at which snapshots can use the disk without delaying the log. It compares
-// the slowest sync of each window with what is usual while no snapshot is written. The rate falls
-// fast if that has doubled, and otherwise rises slowly. It carries over to the next snapshot.
+// pacer finds the rate at which snapshots can use the disk without delaying the log. It compares the slowest log sync
+// of each time window with a baseline that is measured while no snapshot is written. The rate drops quickly if that
+// latency has doubled, and otherwise rises slowly. The rate carries over to the next snapshot.
 type pacer struct {
 	mu       sync.Mutex
 	rate     float64
-	next     time.Time // until when the bytes so far take at that rate
+	next     time.Time // the earliest time for the next write at the current rate
 	syncedAt time.Time
-	usual    time.Duration // moving average of the slowest syncs; 0: not known yet
+	usual    time.Duration // the baseline: a moving average of the slowest syncs, or 0 if not known yet
 	window   window
 }
 
-// window is what a pacer has seen since the last change of its rate.
+// window holds the pacer's measurements for the current time window.
 type window struct {
 	end     time.Time
 	slowest time.Duration
 	used    bool // snapshots have used the disk
-	paused  bool // the rate has held them back
+	paused  bool // the rate limit has delayed a snapshot
 }
 
-// synced records a write to the log.
+// synced records the duration of a write to the log.
 func (p *pacer) synced(now time.Time, took time.Duration) {
 	if took <= 0 {
-		return // virtual time, where a Save that pauses with a lock held would stop the clock
+		// Syncs take no time in virtual time. Don't pace there: a Save that sleeps with a lock held would stop the
+		// clock.
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,7 +54,7 @@ func (p *pacer) synced(now time.Time, took time.Duration) {
 		return
 	case !w.used && p.usual == 0:
 		p.usual = w.slowest
-	case !w.used: // one stall must not excuse those that follow
+	case !w.used: // cap the sample, so that one stall does not inflate the baseline
 		p.usual += (min(w.slowest, 2*p.usual) - p.usual) / 8
 	case w.slowest > 2*p.usual:
 		p.rate = max(p.rate*0.75, minRate)
@@ -61,13 +64,13 @@ func (p *pacer) synced(now time.Time, took time.Duration) {
 	*w = window{end: now.Add(paceWindow)}
 }
 
-// pause records bytes that a snapshot has sent to the disk, and returns how long it waits before it
-// sends more. One that is pressed for time does not wait, and leaves no debt to the others.
-func (p *pacer) pause(now time.Time, bytes int, pressed bool) time.Duration {
+// pause records that a snapshot has written bytes, and returns how long it must wait before it writes more. An urgent
+// snapshot does not wait, and its bytes don't delay other snapshots.
+func (p *pacer) pause(now time.Time, bytes int, urgent bool) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.window.used = true
-	if pressed || now.Sub(p.syncedAt) >= quietAfter {
+	if urgent || now.Sub(p.syncedAt) >= quietAfter {
 		return 0
 	}
 	cost := time.Duration(float64(bytes) / p.rate * float64(time.Second))

@@ -20,8 +20,8 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 	}
 }
 
-// SetPolicy replaces the policy by another one with its defaults. Installs in progress continue at
-// the new rate.
+// SetPolicy replaces the snapshot policy. p must have its defaults filled in. Installs in progress continue at the new
+// rate.
 func (s *Snapshotter) SetPolicy(p snapshot.Policy) {
 	s.server.limit.SetLimit(rateOf(p))
 	s.installer.limit.SetLimit(rateOf(p))

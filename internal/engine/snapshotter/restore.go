@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// restoreChunkBytes is the size of the chunks in which a backup travels through the log.
+// restoreChunkBytes is the size of the chunks in which a backup is sent through the log.
 const restoreChunkBytes = 512 << 10
 
 // slowPadding is the number of entries from which padding the log takes more than a few seconds.
@@ -26,8 +26,8 @@ const slowPadding = 1_000_000
 // index and result, or a [*raft.Error].
 type Propose func(data []byte, done func(at raft.Index, result any, err error))
 
-// Restore replaces the state of the whole group by the backup in r. It verifies and tries it first,
-// so that a damaged or unreadable one changes nothing. Then it sends it through the log in chunks.
+// Restore replaces the state of the whole group with the backup in r. It first verifies the backup and restores it as a
+// trial, so that a damaged or unreadable backup changes nothing. Then it sends the backup through the log in chunks.
 //
 // An error comes with the outcome: with [raft.NotAppended] all members keep their state.
 func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Outcome, err error) {
@@ -71,8 +71,8 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	return raft.Committed, nil
 }
 
-// abandon makes members discard what they have staged of a restore. If the proposal is lost, a
-// member that wants to take a snapshot proposes it again, see [member.SaveSchedule.End].
+// abandon makes members discard the chunks that they have staged for a restore. If the proposal is lost, a member that
+// wants to take a snapshot proposes it again; see [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
 	end := message.RestoreChunk{ID: id, Abandon: true}
 	s.o.Propose(end.Encode(), func(raft.Index, any, error) {})
@@ -104,32 +104,33 @@ func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	return nil
 }
 
-// receiver is a [snapshot.Staged] that refuses a wrong file by its head. Only a store knows the
+// receiver is a [snapshot.Staged] that rejects a wrong file as soon as it has read the header. Only a store knows the
 // format of its backups.
 type receiver interface {
 	Receive(r io.Reader) (int64, error)
 }
 
-// stopCause returns why the restore has to stop: the caller's context or the member has ended.
+// stopCause returns an error if the restore must stop, because the caller's context has ended or the member has
+// stopped.
 func (b *sender) stopCause(ctx context.Context) error {
 	return errors.Join(context.Cause(b.snapshotter.life), ctx.Err())
 }
 
-// settled is the outcome of a chunk.
-type settled struct {
+// chunkOutcome is the outcome of proposing one chunk.
+type chunkOutcome struct {
 	number uint32
 	at     raft.Index
 	result any
 	err    error
 }
 
-// run carries out a [member.Restore].
+// run executes the steps of a [member.Restore].
 func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, error) {
 	now, life := b.snapshotter.o.Now, b.snapshotter.life
-	outcomes := make(chan settled, member.RestoreWindow+member.PaddingWindow)
+	outcomes := make(chan chunkOutcome, member.RestoreWindow+member.PaddingWindow)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var refused error // the latest failure of a chunk, which may be why the caller's time runs out
+	var refused error // the latest error of a chunk, which may explain why the caller times out
 	for {
 		for {
 			p, ok := r.Next(now())
@@ -149,7 +150,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 		select {
 		case o := <-outcomes:
 			if e, ok := errors.AsType[*raft.Error](o.err); ok {
-				refused = e.Err // without the outcome, which is not that of the restore
+				refused = e.Err // only the cause, because the chunk's outcome is not that of the restore
 			}
 			r.Settled(now(), o.number, o.at, o.result, o.err)
 		case <-timer.C:
@@ -165,21 +166,23 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 	}
 }
 
-func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- settled) error {
+func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome) error {
 	p.Chunk.Data = b.buffer[:p.Length]
-	// This reads nothing for the entries of the trial, which may be using the backup.
+	// The entries of the trial restore have no data, so this does not touch the backup while the trial may be reading
+	// it.
 	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
 	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)
 	}
 	number := p.Chunk.Number
 	b.snapshotter.o.Propose(p.Chunk.Encode(), func(at raft.Index, result any, err error) {
-		outcomes <- settled{number, at, result, err}
+		outcomes <- chunkOutcome{number, at, result, err}
 	})
 	return nil
 }
 
-// Stage makes room for a backup that arrives in entries. Reading it ends when the member does.
+// Stage creates temporary storage for a backup that arrives through the log. Reading from it fails once the member
+// stops.
 func (s *Snapshotter) Stage() (apply.Staged, error) {
 	backup, err := s.o.Store.Stage()
 	if err != nil {

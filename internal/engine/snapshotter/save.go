@@ -23,14 +23,15 @@ type saver struct {
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
-	attempt  *attempt      // the one that callers wait for; nil: none
-	wakeAt   time.Duration // when the task looks at the schedule again by itself
-	// failure is that of the last attempt, if all since the one at failedAt have failed.
+	attempt  *attempt      // the requested or running attempt, if any
+	wakeAt   time.Duration // when the task is next scheduled to run
+	// failure is the error of the last attempt. failedAt is the time of the first of the consecutive failures, and
+	// failsFor is the time from then until the last attempt.
 	failure            error
 	failedAt, failsFor time.Duration
 }
 
-// attempt is one attempt to take a snapshot. The outcome is set when done is closed.
+// attempt is one attempt to take a snapshot. meta and err are valid once done is closed.
 type attempt struct {
 	done chan struct{}
 	meta raft.SnapshotMeta
@@ -42,8 +43,8 @@ func newSaver(o *Options, from raft.SnapshotMeta) saver {
 	return saver{now: o.Now, schedule: s}
 }
 
-// Applied reports the last index that was applied, and the bytes of all entries applied since the
-// start. The applying goroutine calls it.
+// Applied reports the last index that was applied, and the total size of the entries applied since startup. The applier
+// calls it.
 func (s *Snapshotter) Applied(applied raft.Index, bytes int64) {
 	v := &s.saver
 	v.mu.Lock()
@@ -56,7 +57,7 @@ func (s *Snapshotter) Applied(applied raft.Index, bytes int64) {
 	}
 }
 
-// Save makes a snapshot due, unless the newest one covers everything that is applied.
+// Save schedules a snapshot, unless the newest one covers everything that is applied.
 func (s *Snapshotter) Save() {
 	s.saver.mu.Lock()
 	s.saver.schedule.Replace()
@@ -64,7 +65,7 @@ func (s *Snapshotter) Save() {
 	s.saver.hurry()
 }
 
-// Offer makes a snapshot due that another member can install.
+// Offer schedules a full snapshot for another member to install.
 func (s *Snapshotter) Offer() {
 	s.saver.mu.Lock()
 	s.saver.schedule.Offer()
@@ -79,28 +80,27 @@ func (s *Snapshotter) Saving() bool {
 	return s.saver.schedule.Working()
 }
 
-// SavingState reports whether a snapshot is being taken that other members can install.
+// SavingState reports whether a full snapshot, which other members can install, is being taken.
 func (s *Snapshotter) SavingState() bool { return s.saver.savesState.Load() }
 
 // Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
 func (s *Snapshotter) Unsaved() bool { return s.saver.unsaved.Load() }
 
-// Failure returns why the last attempt to take a snapshot has failed, and how long after the first
-// failure in a row that was.
+// Failure returns how long snapshots have been failing, and the error of the last attempt.
 func (s *Snapshotter) Failure() (time.Duration, error) {
 	s.saver.mu.Lock()
 	defer s.saver.mu.Unlock()
 	return s.saver.failsFor, s.saver.failure
 }
 
-// Uncovered returns what [member.SaveSchedule.Uncovered] does.
+// Uncovered returns the size of the applied entries that no snapshot covers. See [member.SaveSchedule.Uncovered].
 func (s *Snapshotter) Uncovered() int64 {
 	s.saver.mu.Lock()
 	defer s.saver.mu.Unlock()
 	return s.saver.schedule.Uncovered()
 }
 
-// replaceDamaged makes another snapshot due if the store has dropped the newest one.
+// replaceDamaged schedules a new snapshot if the store has dropped the newest one as damaged.
 func (s *Snapshotter) replaceDamaged() {
 	newest, _ := s.o.Store.Newest()
 	s.saver.mu.Lock()
@@ -118,7 +118,7 @@ func (v *saver) covered(newest raft.SnapshotMeta, bytes int64) {
 	v.schedule.Covered(v.now(), newest, bytes)
 }
 
-// hurry wakes the saver for a snapshot that somebody waits for.
+// hurry wakes the saver with priority over the routine snapshots of other members.
 func (v *saver) hurry() {
 	v.slot.hurry()
 	v.wakeUp()
@@ -136,7 +136,7 @@ func (v *saver) join(withState bool) *attempt {
 	return v.attempt
 }
 
-// begin reports whether to take a snapshot now. If not, it returns when to ask again.
+// begin reports whether to take a snapshot now. If not, it returns how long to wait before asking again.
 func (v *saver) begin(
 	applied raft.Index, newest raft.SnapshotMeta,
 ) (begins, withState bool, wait time.Duration) {
@@ -170,7 +170,7 @@ func (v *saver) settle(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// end completes the attempt and returns what [member.SaveSchedule.End] does.
+// end completes the attempt, and returns the results of [member.SaveSchedule.End].
 func (v *saver) end(
 	meta raft.SnapshotMeta, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -186,8 +186,8 @@ func (v *saver) end(
 	return v.schedule.End(v.now(), err)
 }
 
-// runSaver takes snapshots. A failure is retried for as long as the policy wants one; only a panic
-// in the state machine fails the member.
+// runSaver takes the snapshots that are due. A failed snapshot is retried for as long as it stays due; only a panic in
+// the state machine fails the member.
 func (s *Snapshotter) runSaver() {
 	for s.life.Err() == nil {
 		newest, _ := s.o.Store.Newest()
@@ -206,13 +206,13 @@ func (s *Snapshotter) runSaver() {
 	}
 }
 
-// postponed reports whether an error only says that no snapshot can be taken yet.
+// postponed reports whether err means only that no snapshot can be taken yet.
 func postponed(err error) bool {
 	return errors.As(err, new(*apply.RestoringError)) || errors.Is(err, apply.ErrCatchingUp)
 }
 
-// onSaveError logs why no snapshot was taken, unless a restore is the reason: none can be taken
-// while one is in progress. A restore that nobody continues is aborted.
+// onSaveError logs why a snapshot failed, unless it was only postponed, for instance by a backup restore in progress.
+// It aborts a restore that has stalled.
 func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *apply.RestoringError) {
 	switch {
 	case orphaned != nil:
@@ -224,8 +224,8 @@ func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *appl
 	}
 }
 
-// Snapshot takes a snapshot that covers at least the index want, which must be applied, and that
-// has the state if the caller needs it. It joins the attempt in progress if that is enough.
+// Snapshot takes a snapshot that covers at least the index want, which must be applied. With withState, a metadata-only
+// snapshot is not enough. Snapshot joins an attempt in progress if that satisfies both conditions.
 func (s *Snapshotter) Snapshot(
 	ctx context.Context, want raft.Index, withState bool,
 ) (raft.SnapshotMeta, error) {

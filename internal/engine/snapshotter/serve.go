@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// minBytesPerSecond lets a chunk of 1 MiB pass in half a minute. With less, a source of an older
-	// release would remove the snapshot between two chunks.
+	// minBytesPerSecond is the lowest rate limit, at which a chunk of 1 MiB takes half a minute. With less, a source
+	// that runs an older release would remove the snapshot between two chunks.
 	minBytesPerSecond = 32 << 10
-	maxServing        = 8 // requests served at the same time
-	// maxThrottled is how long the limit may delay a reply. If it would take longer, the request is
-	// refused, and the other member retries; otherwise it would time out.
+	maxServing        = 8 // the limit of concurrent requests
+	// maxThrottled is how long the rate limit may delay a reply. A request that would wait longer is rejected instead
+	// of timing out, and the other member retries it.
 	maxThrottled = 5 * time.Second
 )
 
@@ -33,19 +33,18 @@ type server struct {
 	serving atomic.Int64
 
 	mu      sync.Mutex
-	refused map[uint32]time.Duration // when the store last saw a request that the limit refuses
+	refused map[uint32]time.Duration // by checksum, when a throttled request was last passed to the store
 }
 
-// maxRefused bounds server.refused. A member has at most four requests open.
+// maxRefused bounds server.refused. Each installing member has at most four requests in flight.
 const maxRefused = 256
 
-// letThrough decides whether the store sees a request although the limit refuses it: now and then
-// it does. Only a request keeps the store from removing a snapshot, and at a low rate a
-// member may be refused for minutes.
+// letThrough reports whether to pass a throttled request to the store anyway, which it does once per keepAliveInterval.
+// Only requests keep the store from removing a snapshot, and at a low rate a member may be throttled for minutes.
 func (v *server) letThrough(now time.Duration, request []byte) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	maps.DeleteFunc(v.refused, func(_ uint32, at time.Duration) bool { return now-at >= holdInterval })
+	maps.DeleteFunc(v.refused, func(_ uint32, at time.Duration) bool { return now-at >= keepAliveInterval })
 	key := raft.Checksum(request)
 	if _, seen := v.refused[key]; seen || len(v.refused) >= maxRefused {
 		return false
@@ -57,7 +56,7 @@ func (v *server) letThrough(now time.Duration, request []byte) bool {
 	return true
 }
 
-// newLimiter returns a limiter that lets any one chunk pass at once, and then delays the next.
+// newLimiter returns a limiter whose burst is one chunk of the largest size.
 func newLimiter(p snapshot.Policy) *rate.Limiter {
 	return rate.NewLimiter(rateOf(p), snapshot.MaxReplyBytes)
 }
@@ -71,7 +70,7 @@ func rateOf(p snapshot.Policy) rate.Limit {
 
 func newServer(p snapshot.Policy) server { return server{limit: newLimiter(p)} }
 
-// Serve answers a request of another member. The caller returns the reply to Release.
+// Serve answers another member's request for a part of a snapshot. The caller passes the reply to Release afterwards.
 func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	v, all := &s.server, &s.o.Shared.server
 	defer v.serving.Add(-1)
@@ -79,7 +78,7 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 		return nil, fmt.Errorf("snapshots: %w: %d requests are being served", raft.ErrBusy, maxServing)
 	}
 	exhausted := v.exhausted() || all.exhausted()
-	if exhausted && !v.letThrough(s.o.Now(), request) { // before the disk is read
+	if exhausted && !v.letThrough(s.o.Now(), request) { // reject before reading the disk
 		return nil, errThrottled
 	}
 	into, ok := s.o.Shared.replies.Get().(*[]byte)
@@ -100,25 +99,26 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 	return reply, nil
 }
 
-// Release takes back the memory of a reply.
+// Release returns the buffer of a reply to the pool.
 func (s *Snapshotter) Release(reply []byte) { s.o.Shared.replies.Put(&reply) }
 
-// errThrottled reaches the other member as text, so that must not change.
+// errThrottled reaches the other member as text, which isThrottled matches. So its text must not change.
 var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is reached",
 	raft.ErrBusy)
 
-// isThrottled reports whether a source has refused a request because of its limit.
+// isThrottled reports whether a source has rejected a request because of its rate limit.
 func isThrottled(err error) bool {
 	return errors.Is(err, transport.ErrServe) && strings.Contains(err.Error(), errThrottled.Error())
 }
 
-// exhausted reports whether a full chunk would be refused now.
+// exhausted reports whether the rate limit would reject a full chunk now.
 func (v *server) exhausted() bool {
 	missing := snapshot.MaxReplyBytes - v.limit.Tokens()
 	return missing > float64(v.limit.Limit())*maxThrottled.Seconds()
 }
 
-// throttle waits until both limits allow a reply, or takes from neither.
+// throttle waits until both the member's and the Host's rate limit allow a reply. If that would take too long, it fails
+// and charges neither.
 func throttle(ctx context.Context, bytes int, own, all *server) error {
 	now := time.Now()
 	a, b := own.limit.ReserveN(now, bytes), all.limit.ReserveN(now, bytes)
@@ -131,7 +131,7 @@ func throttle(ctx context.Context, bytes int, own, all *server) error {
 	return sleep(ctx, wait)
 }
 
-// sleep returns early, with an error, when ctx ends.
+// sleep waits for d. It returns early, with an error, when ctx ends.
 func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()

@@ -11,22 +11,23 @@ import (
 )
 
 const (
-	// maxSaves bounds the states that are pinned, and the syncs that compete with the log's.
+	// maxSaves limits a Host's concurrent snapshots, and so the states that are held in memory for them, and the syncs
+	// that compete with the log's.
 	maxSaves = 4
-	// maxInstalls leaves room for admin requests: an install has four requests in flight, and a
-	// process serves 16 by default.
+	// maxInstalls limits a Host's concurrent installs. It leaves capacity for admin requests: an install has four
+	// requests in flight, and a process serves 16 by default.
 	maxInstalls = 3
 )
 
-// Shared is what the snapshotters of one Host have in common: their budgets, and one timer. It has
-// no goroutine, and needs no closing.
+// Shared holds the budgets and the timer that the snapshotters of one Host share. It has no goroutine, and need not be
+// closed.
 type Shared struct {
 	saves, installs, verifications budget
 
-	server   server        // the limit of what all members send
-	replies  sync.Pool     // of *[]byte
-	received *rate.Limiter // of bytes
-	copied   atomic.Int64  // the bytes that have passed it
+	server   server        // limits the bytes that all members send
+	replies  sync.Pool     // holds reply buffers, as *[]byte
+	received *rate.Limiter // limits the bytes that all members receive
+	copied   atomic.Int64  // the total bytes received
 	alarms   alarms
 	pacer    pacer
 }

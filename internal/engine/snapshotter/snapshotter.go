@@ -13,39 +13,38 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Listener receives what happens to snapshots. None of its methods blocks.
+// Listener is notified of snapshot events. Its methods must not block.
 type Listener interface {
 	// SnapshotSaved reports that a snapshot of the member's own state is durable.
 	SnapshotSaved(meta raft.SnapshotMeta)
 	// InstallProgress reports how many bytes of the snapshot being installed are on disk.
 	InstallProgress(last raft.LogID, bytes int64)
-	// InstallEnded reports that an installed snapshot is durable. If it returns true, the listener
-	// closes the reader; until then the snapshot is not removed. A nil reader means that the source no
-	// longer has the snapshot.
+	// InstallEnded reports that an installed snapshot is durable. If it returns true, the listener must close the
+	// reader; until then the snapshot is not removed. A nil reader means that the source no longer has the snapshot.
 	InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (taken bool)
 }
 
-// Options describe the member.
+// Options configure a [Snapshotter].
 type Options struct {
 	Member    transport.Member
-	Shared    *Shared // nil: the member shares nothing
+	Shared    *Shared // if nil, the member gets budgets of its own
 	Store     snapshot.Store
 	Transport transport.Transport
-	Policy    snapshot.Policy // with its defaults
-	Marks     bool            // see [member.SaveSchedule]
-	Seed      uint64          // for the randomness of thresholds
+	Policy    snapshot.Policy // must have its defaults filled in
+	Marks     bool            // metadata-only snapshots are possible, see [member.SaveSchedule]
+	Seed      uint64          // seeds the random spread of the policy's thresholds
 	Logger    *slog.Logger
 	Listener  Listener
 	Now       func() time.Duration // the member's clock
 	Applied   func() raft.Index    // the last entry that the state machine has applied
 	Propose   Propose              // proposes an entry of a restore
-	// MaxCommandBytes limits the data of such an entry.
+	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
-	Took            func(time.Duration) // is told how long each snapshot of the state took
+	Took            func(time.Duration) // called with the duration of each full snapshot
 	Fail            func(error)         // fails the member; only the first call counts
 	// Recover is deferred in each goroutine. It turns a panic into a failure of the member.
 	Recover func(goroutine string)
-	// ReadGrace is how long reads that have begun get to finish before a backup is tried.
+	// ReadGrace is how long reads in progress get to finish before a trial restore begins.
 	ReadGrace time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration
@@ -56,7 +55,7 @@ type Options struct {
 type Snapshotter struct {
 	o         Options
 	log       *slog.Logger
-	life      context.Context // ends with the member; its cause is the reason
+	life      context.Context // canceled when the member stops, with the reason as its cause
 	applier   *apply.Runner   // set by Run
 	saver     saver
 	installer installer
@@ -65,8 +64,8 @@ type Snapshotter struct {
 	verifier  task
 }
 
-// New returns the snapshotter of a member that has started from a snapshot; the zero value: from
-// none. Life must end with the member, with the cause that calls fail with.
+// New returns the snapshotter of a member that has started from the snapshot from, which is zero if there was none.
+// life must be canceled when the member stops, with the cause that calls should fail with.
 func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 	if o.Shared == nil {
 		o.Shared = NewShared(-1)
@@ -78,8 +77,8 @@ func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 	return s
 }
 
-// Run lets the work begin. It has goroutines while there is any, and ends with the member's life.
-// Wait must follow.
+// Run starts the snapshotter. It has goroutines only while it has work, and stops when the member does. The caller must
+// call Wait eventually.
 func (s *Snapshotter) Run(applier *apply.Runner) {
 	s.applier = applier
 	s.saver.start(s, "saver", (*Snapshotter).runSaver)
@@ -89,7 +88,7 @@ func (s *Snapshotter) Run(applier *apply.Runner) {
 	s.o.Shared.alarms.set(&s.verifier, s.firstVerification())
 }
 
-// Wait returns when the member's life and all work have ended, also Save of the state machine.
+// Wait returns when the member has stopped and all snapshot work has ended, including the state machine's Save.
 func (s *Snapshotter) Wait() {
 	<-s.life.Done()
 	for _, t := range []*task{&s.saver.task, &s.installer.task, &s.verifier} {
@@ -101,11 +100,11 @@ func (s *Snapshotter) Wait() {
 // errGoexit fails the member if user code ends one of the goroutines.
 var errGoexit = errors.New("snapshots: the state machine called runtime.Goexit")
 
-// collect removes snapshots that are no longer needed. What can't be removed now is removed later.
-// See [snapshot.Files.CollectPaced] for freed.
+// collect removes snapshots that are no longer needed. If that fails, a later call removes them. See
+// [snapshot.Files.CollectPaced] for freed.
 func (s *Snapshotter) collect(freed func(bytes int) bool) {
 	var err error
-	// Not an interface: a store that embeds Files may have its own Collect.
+	// Check for the concrete type, not for an interface: a store that embeds Files may override Collect.
 	if files, ok := s.o.Store.(*snapshot.Files); ok {
 		err = files.CollectPaced(s.o.Now(), freed)
 	} else {

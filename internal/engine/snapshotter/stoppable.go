@@ -7,14 +7,14 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// stoppable is a snapshot whose reading ends when the member does, so that Stop need not wait until
-// a large one is restored.
+// stoppable is a snapshot reader that fails once the member stops, so that Stop need not wait until a large snapshot is
+// restored.
 type stoppable struct {
 	snapshot.Reader
 	life context.Context
 }
 
-// Unwrap returns the store's own reader, for a state machine that knows its store.
+// Unwrap returns the store's own reader, for a state machine that depends on a specific snapshot store.
 func (s stoppable) Unwrap() snapshot.Reader { return s.Reader }
 
 // Read implements io.Reader.

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// task is one kind of work of a member. It has a goroutine only while it runs.
+// task is one kind of background work of a member. It has a goroutine only while it runs.
 type task struct {
 	owner *Snapshotter
 	name  string
 	do    func(*Snapshotter)
 
 	mu      sync.Mutex
-	enabled bool // between start and stop
-	wanted  bool // do has to be called, again if it is running
+	enabled bool // set between start and stop
+	wanted  bool // do must be called, or called again if it is running
 	running bool
 	ended   sync.WaitGroup
 
-	// These two belong to the alarms.
+	// at and place are guarded by alarms.mu.
 	at    time.Time
-	place int // in the heap, plus one; 0: not there
+	place int // the position in the alarm heap plus one, or 0 if not scheduled
 }
 
-// start lets the task run, at once if it was woken before.
+// start enables the task. If the task was woken before, it runs immediately.
 func (t *task) start(owner *Snapshotter, name string, do func(*Snapshotter)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +59,7 @@ func (t *task) run() {
 	returned = true
 }
 
-// again takes the request to run, if there is one.
+// again consumes the request to run, and reports whether there was one.
 func (t *task) again() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,7 +67,7 @@ func (t *task) again() bool {
 	return t.running
 }
 
-// stop returns when the task has run for the last time.
+// stop disables the task, and waits until it is no longer running.
 func (t *task) stop() {
 	t.mu.Lock()
 	t.enabled = false

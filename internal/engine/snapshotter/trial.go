@@ -13,16 +13,17 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// trials are the backups that wait for an [apply.Trial], and what keeps readers out during one.
+// trials tracks the backups that wait for a trial restore ([apply.Trial]), and blocks reads of the state during a
+// trial.
 type trials struct {
 	mu sync.Mutex
-	// waiting has a candidate for each call of Restore, by [apply.Trial].ID. It is no sync.Map, which every importer of
-	// package node would compile again.
+	// waiting has a candidate for each call of Restore, by [apply.Trial].ID. It is not a sync.Map, because every
+	// importer of package node would have to compile that type again.
 	waiting map[uint64]*candidate
 
-	barrier atomic.Pointer[chan struct{}] // closed when the state may be read again; nil: it may
-	holders atomic.Int64                  // see [Snapshotter.HoldState]
-	saving  atomic.Bool                   // the applier waits for a snapshot
+	barrier atomic.Pointer[chan struct{}] // non-nil during a trial; closed when the state may be read again
+	holders atomic.Int64                  // the number of reads in progress, see [Snapshotter.HoldState]
+	saving  atomic.Bool                   // the applier is blocked on the snapshot that precedes a trial
 }
 
 func (t *trials) add(id uint64, c *candidate) {
@@ -46,14 +47,14 @@ func (t *trials) find(id uint64) *candidate {
 	return t.waiting[id]
 }
 
-// candidate is the local copy of a backup.
+// candidate is the local copy of a backup that is to be restored as a trial.
 type candidate struct {
-	ctx context.Context // ends with the call of Restore, or with the member
+	ctx context.Context // canceled when Restore returns or the member stops
 
 	mu      sync.Mutex // held during a trial
 	backup  snapshot.Staged
-	verdict *apply.Verdict // kept, because the entries of a trial may be repeated
-	retries int            // of the trial, because readers held the state
+	verdict *apply.Verdict // the cached result, because the entries of a trial may be repeated
+	retries int            // how often the trial was postponed because reads were in progress
 }
 
 // discard removes a candidate whose context has ended. It does not wait for a trial that is in
@@ -75,7 +76,7 @@ func (s *Snapshotter) discard(c *candidate) {
 	}()
 }
 
-// Try carries out a trial if this member has asked for it. The applying goroutine calls it.
+// Try performs a trial restore, if this member has requested it. The applier calls it.
 func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 	c := s.trials.find(t.ID)
 	if c == nil {
@@ -87,7 +88,7 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 		c.verdict = s.try(c, t)
 	}
 	if c.ctx.Err() != nil {
-		return nil // an error of the state machine says nothing about the backup
+		return nil // the state machine may have failed only because of the cancellation
 	}
 	return c.verdict
 }
@@ -106,7 +107,7 @@ func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
 	}.Try(t, b)
 }
 
-// runTrial keeps readers out while the state machine holds the backup.
+// runTrial performs the trial restore, and blocks reads while the state machine contains the backup.
 func (s *Snapshotter) runTrial(
 	c *candidate, t apply.Trial, b apply.Snapshot, own snapshot.Reader,
 ) *apply.Verdict {
@@ -117,7 +118,7 @@ func (s *Snapshotter) runTrial(
 	var v *apply.Verdict
 	if s.awaitReaders(c) {
 		if v = t.Run(b, own); v == nil {
-			return nil // the member fails, and the readers with it
+			return nil // the member fails, which also fails the blocked reads
 		}
 	}
 	s.trials.barrier.Store(nil)
@@ -125,12 +126,12 @@ func (s *Snapshotter) runTrial(
 	return v
 }
 
-// readerPatience is how many times Options.ReadGrace the first attempt waits for readers.
+// readerPatience is how long the first attempt of a trial waits for reads to finish, in units of Options.ReadGrace.
 const readerPatience = 10
 
-// awaitReaders reports whether the reads that had begun are over. One of them may wait for a
-// command or another read, and so for the trial. Therefore the trial gives way, and waits twice as
-// long the next time.
+// awaitReaders waits for the reads in progress, and reports whether they have finished. A read may itself wait for a
+// command or another read, and so for the trial. To avoid that deadlock the trial times out, and waits twice as long
+// the next time.
 func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	for range readerPatience << min(c.retries, 16) {
 		select {
@@ -149,7 +150,7 @@ func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	return false
 }
 
-// AwaitState waits while the state machine holds a backup on trial.
+// AwaitState blocks while the state machine contains a backup that is being restored as a trial.
 func (s *Snapshotter) AwaitState(ctx context.Context) error {
 	for {
 		over := s.trials.barrier.Load()
@@ -166,10 +167,10 @@ func (s *Snapshotter) AwaitState(ctx context.Context) error {
 	}
 }
 
-// HoldState is AwaitState, and keeps the next trial from beginning until ReleaseState is called.
+// HoldState is like AwaitState, and also keeps the next trial restore from beginning until ReleaseState is called.
 func (s *Snapshotter) HoldState(ctx context.Context) error {
 	for {
-		s.trials.holders.Add(1) // first: a trial sets the barrier, and then counts
+		s.trials.holders.Add(1) // increment first: a trial sets the barrier, and then reads this count
 		if s.trials.barrier.Load() == nil {
 			return nil
 		}

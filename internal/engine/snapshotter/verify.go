@@ -15,13 +15,13 @@ import (
 
 const (
 	defaultVerifyEvery = 24 * time.Hour
-	// verifyBytesPerSecond limits the reading if the policy has no limit.
+	// verifyBytesPerSecond limits the speed of verification if the policy has no rate limit.
 	verifyBytesPerSecond = 16 << 20
 )
 
-// runVerifier reads the newest snapshot regularly. If damage is found while the member runs, it
-// only has to take another snapshot. At the next start the state in memory is gone: then the member
-// would have to install the leader's snapshot, and a group of one would have lost its state.
+// runVerifier periodically reads the newest snapshot to detect damage. While the member runs, it can repair damage by
+// taking another snapshot. After a restart the state in memory is gone: the member would have to install the leader's
+// snapshot, and a group of one would have lost its state.
 func (s *Snapshotter) runVerifier() {
 	slot := claim{budget: &s.o.Shared.verifications}
 	defer slot.release()
@@ -35,12 +35,13 @@ func (s *Snapshotter) runVerifier() {
 	s.o.Shared.alarms.set(&s.verifier, s.o.VerifyEvery)
 }
 
-// firstVerification spreads members that start together over the second half of the interval.
+// firstVerification returns the delay of the first verification. It spreads members that start together over the second
+// half of the interval.
 func (s *Snapshotter) firstVerification() time.Duration {
 	return s.o.VerifyEvery - time.Duration(s.o.Seed%uint64(s.o.VerifyEvery/2+1))
 }
 
-// verify reads the newest snapshot slowly, and makes another one due if it is damaged.
+// verify reads the newest snapshot slowly, and schedules a new snapshot if it is damaged.
 func (s *Snapshotter) verify() (err error) {
 	newest, ok := s.o.Store.Newest()
 	if !ok {
@@ -79,7 +80,7 @@ func (s *Snapshotter) readSlowly(r snapshot.Reader) error {
 	return err
 }
 
-// slowDiscard discards what is written to it, at a limited rate.
+// slowDiscard is like io.Discard, with a rate limit.
 type slowDiscard struct {
 	life  context.Context
 	limit *rate.Limiter

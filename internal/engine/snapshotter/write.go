@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// machinePatience is how long a save keeps its slot while the state machine delivers nothing.
+	// machinePatience is how long a snapshot keeps its slot of the Host's budget while the state machine writes
+	// nothing.
 	machinePatience = time.Second
-	// busyBytes is the log that puts a group's snapshot before those that are due only by their age.
+	// Once a group has applied busyBytes since its last snapshot, its next snapshot has priority over those that are
+	// due only by age.
 	busyBytes = 1 << 20
 )
 
@@ -52,7 +54,7 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	return meta, nil
 }
 
-// write stores a cut as a snapshot, and releases it.
+// write stores a point-in-time view of the state as a snapshot, and releases the view.
 func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.SnapshotMeta, error) {
 	release := sync.OnceFunc(cut.Saver.Release)
 	defer release()
@@ -61,7 +63,7 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	}
 	w, err := s.o.Store.Create(cut.Meta())
 	if err != nil {
-		s.saver.slot.release() // before Release, which is user code
+		s.saver.slot.release() // free the slot before calling Release, which is user code
 		return raft.SnapshotMeta{}, err
 	}
 	defer w.Abort() // does nothing after Commit
@@ -76,7 +78,7 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 			s.log.Warn("raft: the state would be another one after a restart", "cause", loss)
 		}
 	}
-	release() // Commit may take long, and the state machine may hold much memory for the saver
+	release() // release early: Commit may take long, and the view may hold much memory
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
@@ -107,8 +109,8 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	return nil
 }
 
-// pin waits until the applier has made a cut, or has ended. It does not stop waiting earlier,
-// because whoever receives the cut must release it.
+// pin asks the applier for a point-in-time view of the state, and waits until it has one or the applier has stopped.
+// The wait can't be canceled, because whoever receives the view must release it.
 func (s *Snapshotter) pin(withState bool) (cut apply.Cut, err error) {
 	taken := make(chan struct{})
 	s.applier.Pin(withState, func(c apply.Cut, e error) {
