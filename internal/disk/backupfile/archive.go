@@ -14,49 +14,50 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// The backup of several groups is a tar archive: first the table of contents, then an ordinary
-// backup of each group, in the order of the table. A tar archive that is cut between two files
-// looks complete, so only the table can tell. A reader takes any order, because people unpack an
-// archive and pack it again.
+// The backup of several groups is a tar archive: first the table of contents, then an ordinary backup of each group, in
+// the order of the table. A tar archive that is truncated between two files looks complete, so only the table reveals
+// missing groups. A reader accepts the files in any order, because people unpack an archive and pack it again.
 const (
 	contentsName     = "groups.json"
 	archiveMagic     = contentsName + "\x00" // tar begins with the name of the first file
 	archiveVersion   = 1
-	maxContentsBytes = 128 << 20 // a million groups with the longest ids
+	maxContentsBytes = 128 << 20 // enough for a million groups with the longest ids
 
 	// concurrency is how many groups are backed up or restored at once. A small group spends its time
 	// waiting for syncs and round trips.
 	concurrency = 8
-	// smallBytes is the largest backup that is held in memory, so that the next one can be read.
+	// smallBytes is the size of the largest backup that is buffered in memory, so that the next backup can be read
+	// concurrently.
 	smallBytes = 1 << 20
 )
 
-// Contents says what an archive holds.
+// Contents is the table of contents of an archive.
 type Contents struct {
 	Version int            `json:"version"`
 	Cluster string         `json:"cluster"`
 	Time    time.Time      `json:"time"`   // when the backup began
 	Groups  []raft.GroupID `json:"groups"` // sorted
-	// Missing are the groups that existed, and that the archive lacks; sorted.
+	// Missing lists, in sorted order, the groups that existed but are not in the archive.
 	Missing []raft.GroupID `json:"missing,omitempty"`
 }
 
-// fileName is the name of a group's backup. The number keeps "a" and "A" apart when the archive is
-// unpacked, and makes ".." harmless.
+// fileName returns the name of a group's backup in the archive. The number keeps "a" and "A" apart on a
+// case-insensitive file system, and makes the id ".." harmless.
 func fileName(i int, g raft.GroupID) string { return fmt.Sprintf("%06d-%s.backup", i+1, g) }
 
-// Source writes the backup of a group. It returns soon when ctx ends.
+// Source writes the backup of a group. It must return soon after ctx ends.
 type Source func(ctx context.Context, g raft.GroupID, w io.Writer) error
 
-// WriteArchive writes the backups of groups, which are sorted, and verifies each on its way. It
-// calls source concurrently, and holds no backup in memory.
+// WriteArchive writes an archive with the backups of groups, which must be sorted, and verifies each backup while
+// copying it. It calls source concurrently, and holds no backup in memory.
 func WriteArchive(
 	ctx context.Context, w io.Writer, cluster string, groups []raft.GroupID, source Source,
 ) error {
 	return writeArchive(ctx, w, cluster, groups, source, nil)
 }
 
-// writeArchive leaves out the groups that e says so of. Without e, any failure ends it.
+// writeArchive writes an archive. If the backup of a group fails, e decides whether to leave that group out. If e is
+// nil, any failure is fatal.
 func writeArchive(
 	ctx context.Context, w io.Writer, cluster string, groups []raft.GroupID, source Source, e *editor,
 ) error {
@@ -73,7 +74,9 @@ func writeArchive(
 		return r
 	}
 
-	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
+	// A bufio.Writer remembers a write error. Otherwise the error could be lost, if a TeeReader returns it along with
+	// the last bytes.
+	out := bufio.NewWriter(w)
 	a := archiveWriter{tar.NewWriter(out), Contents{
 		Version: archiveVersion, Cluster: cluster, Time: time.Now().UTC().Truncate(time.Second),
 		Groups: groups,
@@ -145,6 +148,6 @@ func (a *archiveWriter) writeGroup(i int, r io.Reader) error {
 	if err := snapshot.VerifyExport(io.TeeReader(b, a.tar)); err != nil {
 		return err
 	}
-	_, err = io.Copy(a.tar, b) // nothing is left but the result of the source
+	_, err = io.Copy(a.tar, b) // no data is left, but this returns the source's error
 	return err
 }

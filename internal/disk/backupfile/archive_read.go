@@ -17,11 +17,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Archive is the backup of several groups, with a sound table of contents.
+// Archive is an open backup of several groups, whose table of contents has been validated.
 type Archive struct {
 	Contents
-	rest  *tar.Reader // what follows the table
-	early spool       // the backups that came before it
+	rest  *tar.Reader // the files after the table of contents
+	early spool       // the backups that came before the table of contents
 }
 
 // OpenArchive reads the table of contents of an archive, which may be compressed. The caller closes
@@ -35,7 +35,7 @@ func OpenArchive(r io.Reader) (*Archive, error) {
 	return a, err
 }
 
-// Close frees the temporary file that the archive may have needed. It leaves the source open.
+// Close removes the archive's temporary file, if it has one. It does not close the underlying reader.
 func (a *Archive) Close() { a.early.close() }
 
 func openArchive(r io.Reader) (_ *Archive, err error) {
@@ -93,16 +93,16 @@ type file struct {
 	size int64
 }
 
-// nextFile returns the next table of contents or backup, or nil at the end. It skips what tar and
-// people add: directories, the "._" files of macOS, notes.
+// nextFile returns the next table of contents or backup, or nil at the end. It skips the other files that tar or people
+// add, such as directories, the "._" files of macOS, and notes.
 func nextFile(r *tar.Reader) (*file, error) {
 	for {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return nil, nil
 		}
-		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // no name is used as a path
-			return nil, cutShort(err)
+		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // file names are never used as paths
+			return nil, markTarError(err)
 		}
 		if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse {
 			continue
@@ -119,16 +119,17 @@ func nextFile(r *tar.Reader) (*file, error) {
 	}
 }
 
-// cutShort marks the errors of tar itself, and leaves those of its source as they are.
-func cutShort(err error) error {
+// markTarError wraps the errors of the tar format in ErrCorrupt, and leaves the errors of the underlying reader
+// unchanged.
+func markTarError(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) {
 		return fmt.Errorf("%w: the archive is damaged or incomplete: %w", raft.ErrCorrupt, err)
 	}
 	return err
 }
 
-// Each reads the rest of the archive, and calls use with the backup of each group: concurrently, if
-// they are small. After the first error it begins no further call.
+// Each reads the rest of the archive, and calls use with the backup of each group. Calls for small backups run
+// concurrently. After the first error it starts no further call.
 func (a *Archive) Each(use func(*Backup) error) error {
 	failed, fail := context.WithCancelCause(context.Background())
 	defer fail(nil)
@@ -163,8 +164,7 @@ func (a *Archive) Each(use func(*Backup) error) error {
 	return context.Cause(failed)
 }
 
-// next returns the next backup, or nil at the end, and notes its group in seen. A small one is in
-// memory.
+// next returns the next backup, or nil at the end, and marks its group in seen. A small backup is buffered in memory.
 func (a *Archive) next(seen []bool) (*Backup, error) {
 	f, err := a.early.next()
 	if f == nil && err == nil {
@@ -195,7 +195,7 @@ func (a *Archive) open(f *file, seen []bool) (*Backup, error) {
 	case seen[i]:
 		return nil, fmt.Errorf("%w: it is a second backup of group %s", raft.ErrCorrupt, b.Group)
 	case b.Size != f.size:
-		return nil, cutShort(tar.ErrHeader)
+		return nil, markTarError(tar.ErrHeader)
 	default:
 		seen[i] = true
 	}
@@ -213,5 +213,5 @@ type archived struct{ tar *tar.Reader }
 // Read implements io.Reader.
 func (a archived) Read(p []byte) (int, error) {
 	n, err := a.tar.Read(p)
-	return n, cutShort(err)
+	return n, markTarError(err)
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// PackDir writes the archive that was unpacked into a directory.
+// PackDir writes an archive to w from the directory into which it was unpacked.
 func PackDir(w io.Writer, dir string) error {
 	out := tar.NewWriter(w)
 	if err := packFile(out, dir, contentsName); errors.Is(err, fs.ErrNotExist) {

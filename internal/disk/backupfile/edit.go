@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// File is an empty file, such as a new [os.File].
+// File is the destination of [WriteArchiveFile], such as a new [os.File]. It must be empty.
 type File interface {
 	io.WriteSeeker
 	io.WriterAt
@@ -20,18 +20,18 @@ type File interface {
 	Truncate(size int64) error
 }
 
-// Gap says what follows from the failure of one group's backup.
+// Gap says how to handle the failure of one group's backup.
 type Gap int
 
-// The archive fails, or it goes on without the group.
+// With Fatal, the whole archive fails. With the other values, the archive continues without the group.
 const (
 	Fatal   Gap = iota
 	Gone        // the group was deleted
-	Missing     // the table of contents names it as missing
+	Missing     // the table of contents lists the group as missing
 )
 
-// WriteArchiveFile is [WriteArchive] that can leave out a group whose backup fails, if judge says
-// so. That takes a file, because the table of contents is written first.
+// WriteArchiveFile is like [WriteArchive], but lets judge decide to leave out a group whose backup fails. That requires
+// a file, because the table of contents is written first and must be corrected afterwards.
 func WriteArchiveFile(
 	ctx context.Context, f File, cluster string, groups []raft.GroupID, source Source,
 	judge func(raft.GroupID, error) Gap,
@@ -44,13 +44,13 @@ type editor struct {
 	file    File
 	judge   func(raft.GroupID, error) Gap
 	leftOut []raft.GroupID // sorted
-	missing []raft.GroupID // some of those
+	missing []raft.GroupID // the subset of leftOut to list as missing
 }
 
 func (e *editor) writeOrUndo(
 	a *archiveWriter, out *bufio.Writer, g raft.GroupID, write func() error,
 ) error {
-	if err := a.tar.Flush(); err != nil { // the padding of the file before
+	if err := a.tar.Flush(); err != nil { // writes the padding of the previous file
 		return err
 	}
 	start, err := e.file.Seek(0, io.SeekCurrent)
@@ -74,18 +74,19 @@ func (e *editor) writeOrUndo(
 	return e.file.Truncate(start)
 }
 
-// tarHeaderBytes is where the table of contents begins: its name and time need no extended header.
+// tarHeaderBytes is the offset of the table of contents in the archive. Its name and time need no extended tar header.
 const tarHeaderBytes = 512
 
-// roomForMissing follows the table of contents. It is more than a second list adds to the names.
+// roomForMissing is padding after the table of contents. It is longer than the extra syntax that the Missing list
+// needs.
 const roomForMissing = "                                "
 
-// correctContents overwrites the table of contents with a shorter one, and spaces.
+// correctContents overwrites the table of contents in place with the corrected version, padded with spaces.
 func (e *editor) correctContents(c Contents) error {
 	if len(e.leftOut) == 0 {
 		return nil
 	}
-	before, _ := json.MarshalIndent(c, "", "  ") // it was written already
+	before, _ := json.MarshalIndent(c, "", "  ") // can't fail: the same value was encoded before
 	before, c.Missing = append(before, roomForMissing...), e.missing
 	c.Groups = slices.DeleteFunc(slices.Clone(c.Groups), func(g raft.GroupID) bool {
 		_, found := slices.BinarySearch(e.leftOut, g)

@@ -9,11 +9,11 @@ import (
 	"os"
 )
 
-// spool keeps files of an archive for later, in a temporary file that is a tar archive itself. It
-// never holds more than was read. The zero value is empty, and has no file.
+// spool buffers files of an archive in a temporary file, which is itself a tar archive. It never holds more bytes than
+// were read. The zero value is empty, and has no file.
 type spool struct {
 	f     *os.File
-	named bool // Windows does not remove a file that is open
+	named bool // close must remove the file, because Windows can't remove an open file
 	w     *tar.Writer
 	r     *tar.Reader
 }
@@ -34,7 +34,7 @@ func (s *spool) add(f *file) (err error) {
 	return err
 }
 
-// rewind ends the writing.
+// rewind finishes writing, and prepares the spool for reading.
 func (s *spool) rewind() error {
 	if s.f == nil {
 		return nil
@@ -60,7 +60,7 @@ func (s *spool) next() (*file, error) {
 
 func (s *spool) close() {
 	if s.f != nil {
-		_ = s.f.Close() // nobody needs the content
+		_ = s.f.Close() // the content is no longer needed
 	}
 	if s.named {
 		_ = os.Remove(s.f.Name())

@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// AuditRecord is one line of the file audit.log in a data directory. It records what an operator
-// has done to the member outside of the protocol.
+// AuditRecord is one line of the file audit.log in a data directory. It records a change that an operator has made to
+// the member outside of the Raft protocol.
 type AuditRecord struct {
 	Time    time.Time          `json:"time"`
 	What    string             `json:"what"`
@@ -20,11 +20,11 @@ type AuditRecord struct {
 	Cluster string             `json:"cluster,omitempty"`
 	Group   raft.GroupID       `json:"group"`
 	Peer    raft.PeerID        `json:"peer"`
-	Term    raft.Term          `json:"term"` // the term before
-	Last    raft.LogID         `json:"last"` // the last entry, before
+	Term    raft.Term          `json:"term"` // the term before the operation
+	Last    raft.LogID         `json:"last"` // the last entry before the operation
 	Before  raft.Configuration `json:"before"`
 	After   raft.Configuration `json:"after"`
-	Copy    string             `json:"copy,omitempty"` // the directory with a copy of the log before
+	Copy    string             `json:"copy,omitempty"` // the directory with a copy of the old log
 	Error   string             `json:"error,omitempty"`
 }
 
@@ -34,7 +34,7 @@ const auditName = "audit.log"
 // or removed.
 func (d Dir) record(all []AuditRecord, stage, failure string) (err error) {
 	if d.Path == "" {
-		return nil // the member's stores are elsewhere, so only the program's own log has a record
+		return nil // the member has only custom stores, so only the program's logger gets a record
 	}
 	var lines []byte
 	for _, a := range all {
@@ -63,7 +63,7 @@ func (d Dir) record(all []AuditRecord, stage, failure string) (err error) {
 	return vfs.OS().SyncDir(d.Path)
 }
 
-// Audit runs an operation, and records before that it begins and afterwards how it ended.
+// Audit runs an operation, and appends an audit record before it begins and after it ends.
 func (d Dir) Audit(a AuditRecord, do func() error) error {
 	a.Group = d.Member.Group
 	return d.audit([]AuditRecord{a}, do)

@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// What a data directory holds.
+// The subdirectories of a data directory.
 const (
 	logDir      = "log"
 	snapshotDir = "snapshot"
@@ -25,19 +25,19 @@ const (
 // Dir is the data directory of a member.
 type Dir struct {
 	Path   string
-	Member transport.Member // its group may be empty: then it is that of the log
+	Member transport.Member // if the group is empty, the log of any group is accepted
 	Keep   int              // how many snapshots to keep
 	Logger *slog.Logger
-	// Covered returns the last index of a group's newest sound snapshot, see
-	// [logmanager.SegmentOptions]; nil: there is none.
+	// Covered, if not nil, returns the last index of a group's newest undamaged snapshot. See
+	// [logmanager.SegmentOptions].
 	Covered func(raft.GroupID) raft.Index
-	// ReadOnly means that the log and the snapshots are only looked at, see [vfs.ReadOnly].
+	// ReadOnly means that the log and the snapshots are never modified. See [vfs.ReadOnly].
 	ReadOnly bool
-	// Files is the file system of the log and the snapshots; nil: the operating system's.
+	// Files is the file system of the log and the snapshots. If it is nil, the operating system's is used.
 	Files vfs.FS
-	// Hosted means that Path is a [GroupPath]: it is made when it is needed, and has no lock.
+	// Hosted means that Path is a [GroupPath], which is created only when it is needed, and has no lock.
 	Hosted bool
-	// Synced means that no snapshot was published there since [Dir.SyncGroups].
+	// Synced means that no snapshot was published in the directory since [Dir.SyncGroups], so opening it needs no sync.
 	Synced bool
 }
 
@@ -57,8 +57,8 @@ func (d Dir) HasLog() bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// OpenLog opens the log, and creates it if it does not exist. It refuses the log of another group:
-// the member would start with an empty log beside it.
+// OpenLog opens the log, and creates it if it does not exist. It rejects the log of another group, because the member
+// would start with an empty log of its own in the same files.
 func (d Dir) OpenLog() (*logmanager.Segments, error) {
 	open := logmanager.OpenDir
 	if d.ReadOnly || d.Files != nil {
@@ -104,7 +104,7 @@ func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
 	return s, nil
 }
 
-// Export writes the newest sound snapshot to w.
+// Export writes the newest undamaged snapshot to w.
 func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 	if _, err := os.Stat(d.Path); err != nil {
 		return meta, err
@@ -124,7 +124,7 @@ func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 			return meta, fmt.Errorf("%w: %s is a witness, which has no state; export from a full member",
 				gone, d.Member.ID)
 		}
-		damage := s.Verify(newest.Last) // before anything is written to w
+		damage := s.Verify(newest.Last) // verify before anything is written to w
 		if damage == nil {
 			return newest, s.Export(w, newest.Last)
 		}

@@ -1,5 +1,5 @@
-// Package datadir owns the data directory of one member: a log, snapshots, and the audit log of
-// what was done to them by hand. It opens a directory for a member that starts, and it works on the
-// directory of one that does not run: it exports a backup, makes a directory from one, and recovers
-// the member of a group that has lost its quorum for good.
+// Package datadir manages the data directory of one member: its log, its snapshots, and the audit log of manual
+// changes. It opens the directory for a starting member. It also works on the directory of a stopped member: it exports
+// a backup, creates a directory from a backup, and performs the forced recovery of a group that has permanently lost
+// its quorum.
 package datadir

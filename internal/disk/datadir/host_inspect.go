@@ -14,21 +14,21 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// HostReport is what the directory of a Host that does not run holds.
+// HostReport describes the data directory of a stopped Host.
 type HostReport struct {
 	Cluster string
 	ID      raft.PeerID // empty if it can't be read
-	// LogError is why the Host can't start with this log; nil: it can. Then only the groups that have
-	// a snapshot are known.
+	// LogError, if not nil, is why the Host can't start with this log. Groups then lists only the groups that have a
+	// snapshot.
 	LogError error
-	// NoticesError is why the Host can't start with its notices; nil: it can.
+	// NoticesError, if not nil, is why the Host can't start with its file of deletion and drain records.
 	NoticesError error
 	Usage        logmanager.Usage
-	Groups       []*Report // by id
+	Groups       []*Report // sorted by id
 }
 
-// InspectHost is [Inspect] for the directory of a Host. It reports on all groups, or on the one
-// that only names, if it is there.
+// InspectHost is like [Inspect], for the data directory of a Host. If the argument only names a group, it reports on
+// just that group, and otherwise on all groups.
 func InspectHost(
 	dir string, only raft.GroupID, all bool, logger *slog.Logger,
 ) (_ *HostReport, err error) {
@@ -66,7 +66,7 @@ func InspectHost(
 	return h, nil
 }
 
-// openShared finds out whose directory it is, and opens the log of that Host.
+// openShared sets d.Member to the Host that owns the directory, and opens its log.
 func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
 	dir := filepath.Join(d.Path, logDir)
 	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
@@ -81,14 +81,15 @@ func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
 	})
 }
 
-// folderOf returns the folder of a group in the directory of a Host, to be read. It need not exist.
+// folderOf returns a read-only Dir for a group's subdirectory in a Host's data directory. The subdirectory need not
+// exist.
 func (d Dir) folderOf(g raft.GroupID) Dir {
 	d.Path, d.Member.Group = GroupPath(d.Path, g), g
 	d.Hosted, d.ReadOnly = true, true
 	return d
 }
 
-// groupsWithSnapshots finds groups, and their cluster, without the log.
+// groupsWithSnapshots lists the groups that have snapshots, and sets the cluster in d.Member. It does not need the log.
 func (d *Dir) groupsWithSnapshots() (groups []raft.GroupID, err error) {
 	folders, err := os.ReadDir(filepath.Join(d.Path, groupsDir))
 	for _, f := range folders {

@@ -15,12 +15,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// groupsDir is beside the log in the directory of a Host. It has a folder for each group that has
-// files of its own: snapshots, or an audit log.
+// groupsDir is next to the log in a Host's data directory. It has a subdirectory for each group that has files of its
+// own: snapshots, or an audit log.
 const groupsDir = "groups"
 
-// IsHost reports whether the directory is that of a Host. Its log decides: an application may have
-// a folder "groups" of its own beside the log of a single member.
+// IsHost reports whether path is the data directory of a Host. It decides by the format of the log, because an
+// application may have its own directory "groups" next to the log of a standalone member.
 func IsHost(path string) bool {
 	d, log := Dir{Path: path}, filepath.Join(path, logDir)
 	if _, _, err := logmanager.OwnerOf(log); err != nil { // the log is lost
@@ -30,8 +30,8 @@ func IsHost(path string) bool {
 	return logmanager.IsShared(log)
 }
 
-// GroupPath returns the folder of a group in the directory of a Host. It is named after a hash,
-// because ".." is a valid id, and "a" and "A" are one name on some file systems.
+// GroupPath returns a group's subdirectory in a Host's data directory. It is named after a hash, because ".." is a
+// valid id, and "a" and "A" are the same name on some file systems.
 func GroupPath(path string, group raft.GroupID) string {
 	sum := sha256.Sum256([]byte(group))
 	return filepath.Join(path, groupsDir, hex.EncodeToString(sum[:16]))
@@ -50,7 +50,8 @@ func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error
 	if err != nil {
 		return nil, fmt.Errorf("open the log: %w", err)
 	}
-	// The sync is for a folder that a killed process has removed: it must not come back.
+	// Sync in case a killed process has just removed a group's subdirectory, which must not reappear after a power
+	// loss.
 	groups := filepath.Join(d.Path, groupsDir)
 	if err := cmp.Or(d.files().MkdirAll(groups), d.files().SyncDir(groups)); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -58,15 +59,15 @@ func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error
 	return s, nil
 }
 
-// coveredInHost returns the last index of a group's newest sound snapshot.
+// coveredInHost returns the last index of a group's newest undamaged snapshot.
 func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
-	d.Keep = math.MaxInt32 // the group's policy is not known yet
+	d.Keep = math.MaxInt32 // remove nothing, because the group's policy is not known yet
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = s.Close() }() // it was only read
+	defer func() { _ = s.Close() }() // nothing was written
 	return Covered(s, d.Member.ID)
 }
 
@@ -75,7 +76,7 @@ func (d Dir) has(folder string) bool {
 	return err == nil
 }
 
-// RemoveGroup deletes the folder of a group in the directory of a Host, durably.
+// RemoveGroup durably deletes a group's subdirectory from a Host's data directory.
 func (d Dir) RemoveGroup(group raft.GroupID) error {
 	path := GroupPath(d.Path, group)
 	err := removeTree(d.files(), path)

@@ -14,11 +14,11 @@ import (
 
 const (
 	noticesFile = "notices"
-	// maxNoticesBytes is more than a full board with the longest ids.
+	// maxNoticesBytes is larger than a full notice.Board with the longest ids.
 	maxNoticesBytes = 4 << 20
 )
 
-// LoadNotices reads the notices in the directory of a Host.
+// LoadNotices reads the deletion and drain records from a Host's data directory.
 func (d Dir) LoadNotices() (notice.Board, error) {
 	name := filepath.Join(d.Path, noticesFile)
 	f, err := d.files().OpenRead(name)
@@ -41,14 +41,14 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 	case d.ReadOnly:
 		return b, nil
 	}
-	// A process may have been killed between the rename and its sync.
+	// Sync in case a process was killed between the rename in SaveNotices and its sync.
 	return b, d.files().SyncDir(d.Path)
 }
 
-// SaveNotices replaces the notices. After a crash there are the old ones or the new ones.
+// SaveNotices atomically replaces the stored deletion and drain records.
 func (d Dir) SaveNotices(b notice.Board) error {
 	files, name := d.files(), filepath.Join(d.Path, noticesFile)
-	_ = files.Remove(name + ".new") // left by a crash; if it stays, Create fails
+	_ = files.Remove(name + ".new") // a crash may have left this file; if it can't be removed, Create fails
 	f, err := files.Create(name + ".new")
 	if err != nil {
 		return err
@@ -63,15 +63,15 @@ func (d Dir) SaveNotices(b notice.Board) error {
 	return files.SyncDir(d.Path)
 }
 
-// LifeInSnapshots returns the life in the newest snapshot of a group that does not run; 0: none.
+// LifeInSnapshots returns the life ID in the newest snapshot of a stopped group, or 0 if there is none.
 func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
-	d.Keep = math.MaxInt32 // the group's policy is not known
+	d.Keep = math.MaxInt32 // remove nothing, because the group's policy is not known
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = s.Close() }() // it was only read
+	defer func() { _ = s.Close() }() // nothing was written
 	newest, _ := s.Newest()
 	return newest.Configuration.Life
 }

@@ -10,12 +10,11 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// parallelSyncs is enough for a disk to serve many of them with one flush.
+// parallelSyncs is the number of concurrent directory syncs. It is high enough for a disk to serve many with one flush.
 const parallelSyncs = 64
 
-// SyncGroups makes the names of all snapshots in the directory of a Host durable: a process may
-// have been killed before it did. Each store would do that when it is opened, but thousands of
-// syncs, one after the other, take too long. See Dir.Synced.
+// SyncGroups syncs the snapshot directories of all groups of a Host, because a process may have been killed before it
+// did. Each store would do that when it is opened, but thousands of sequential syncs take too long. See Dir.Synced.
 func (d Dir) SyncGroups() error {
 	groups := filepath.Join(d.Path, groupsDir)
 	names, err := d.files().List(groups)
@@ -38,7 +37,8 @@ func (d Dir) SyncGroups() error {
 	return errors.Join(errs...)
 }
 
-// presynced is a file system that does not sync dir again until the store in it is open.
+// presynced is a file system that skips the syncs of dir while the snapshot store is being opened, because SyncGroups
+// has already done them.
 type presynced struct {
 	vfs.FS
 	dir  string

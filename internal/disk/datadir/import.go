@@ -17,13 +17,13 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Stores are the stores that a member has in place of those in its directory. Either may be nil.
+// Stores are custom stores that a member uses instead of those in its data directory. Either may be nil.
 type Stores struct {
 	Log       logmanager.Store
 	Snapshots snapshot.Store
 }
 
-// importer is a store of snapshots that can read what it exports.
+// importer is a snapshot store that can import the backups that it exports.
 type importer interface {
 	snapshot.Store
 	Import(r io.Reader) (raft.SnapshotMeta, error)
@@ -32,12 +32,12 @@ type importer interface {
 var errOccupied = errors.New("is not empty: it holds the data of a member; move that away, or " +
 	"import elsewhere")
 
-// Import gives a member of a new group its data: an exported snapshot, and the group's first
-// configuration. It writes only where the member will, so the directory may be a mount point, and
-// may hold other files.
+// Import creates the data of a member of a new group, from an exported snapshot and the group's initial configuration.
+// It writes only to the subdirectories that the member uses, so the directory may be a mount point, and may hold other
+// files.
 //
-// The snapshot comes first, and one write to the log completes the import. After a crash in between
-// the member refuses to start, because it has a snapshot and no log, and the same import continues.
+// The snapshot is written first, and one write to the log completes the import. After a crash in between, the member
+// refuses to start, because it has a snapshot and no log. Repeating the import then completes it.
 func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.SnapshotMeta, error) {
 	if _, ok := own.Snapshots.(importer); !ok && own.Snapshots != nil {
 		return raft.SnapshotMeta{}, fmt.Errorf("%w: the store of snapshots, a %T, has no method "+
@@ -56,7 +56,7 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 	if err == nil {
 		return meta, nil
 	}
-	if !errors.Is(err, vfs.ErrLocked) { // otherwise what is there now belongs to the lock's holder
+	if !errors.Is(err, vfs.ErrLocked) { // otherwise the files belong to the process that holds the lock
 		for _, f := range undo {
 			err = errors.Join(err, f())
 		}
@@ -92,7 +92,7 @@ func (d Dir) importInto(
 		}
 		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
 	}
-	// Members that join later install this snapshot, so it must not name the old group.
+	// Members that join later install this snapshot, so it must not contain the old group's configuration.
 	var old raft.Configuration
 	r, err = snapshot.ReconfigureExport(r, func(backup raft.SnapshotMeta) raft.Configuration {
 		old, first = backup.Configuration, message.Imported(first, backup)
@@ -110,11 +110,11 @@ func (d Dir) importInto(
 	if err != nil {
 		return meta, err
 	}
-	meta.Configuration = old // the caller is told about the backup
+	meta.Configuration = old // return the backup's own metadata to the caller
 	return meta, d.importLog(s.Log, first, meta)
 }
 
-// explainOpen keeps an error about data that is there already from looking like one about the
+// explainOpen rewords an error about existing data in the directory, so that it is not mistaken for an error about the
 // backup.
 func (d Dir) explainOpen(err error) error {
 	switch {
@@ -126,7 +126,7 @@ func (d Dir) explainOpen(err error) error {
 	return err
 }
 
-// comparer is a writer that fails unless it is given what a reader returns.
+// comparer is a writer that fails unless the written bytes equal those that r returns.
 type comparer struct{ r io.Reader }
 
 // Write implements io.Writer.
@@ -141,23 +141,22 @@ func (c comparer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// importLog begins a log that continues after the snapshot. Its only entry is the new
-// configuration. It is the same on every member, as if a leader of the next term had sent it (§5.3,
-// Log Matching).
+// importLog creates a log that continues after the snapshot. Its only entry is the new configuration. That entry is the
+// same on every member, as if a leader of the next term had sent it (§5.3, Log Matching).
 func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.SnapshotMeta) error {
 	term, index := meta.Last.Term+1, meta.Last.Index+1
 	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(first))
-	// With its own vote nobody else can lead in that term, and a group of one knows that it began
-	// here.
+	// The member votes for itself, so that nobody else can lead in that term, and so that a group of one knows that it
+	// began here.
 	hard := raft.HardState{Term: term, Vote: d.Member.ID}
 	return s.Write([]logmanager.Write{{
 		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
 	}})
 }
 
-// undoer returns a function that removes what is added to the directory of a store from now on. If
-// the directory holds more than a new volume does, the function does nothing: that may be data.
+// undoer returns a function that removes whatever is added to a store's directory from now on. If the directory already
+// holds more than a fresh volume would, the function does nothing, because those files may be data.
 func (d Dir) undoer(store string) func() error {
 	files, dir := d.files(), filepath.Join(d.Path, store)
 	before, err := files.List(dir)

@@ -15,13 +15,14 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Report is what the data directory of a member that does not run holds.
+// Report describes the data directory of a stopped member.
 type Report struct {
-	Member transport.Member // what can't be read is empty
-	// LogError is why the member can't start with this log; nil: it can. Then the fields up to
-	// Configuration are zero.
+	Member transport.Member // the fields that can't be read are empty
+	// LogError, if not nil, is why the member can't start with this log. HardState, First, Last and Configuration are
+	// then zero.
 	LogError error
-	// CoveredError is damage to entries that a sound snapshot covers: the member can do without them.
+	// CoveredError describes damage to entries that an undamaged snapshot covers. The member can start without those
+	// entries.
 	CoveredError error
 
 	HardState     raft.HardState
@@ -29,16 +30,16 @@ type Report struct {
 	Last          raft.LogID // the last entry, of the log or the newest snapshot
 	Configuration raft.Configuration
 
-	Snapshots      []raft.SnapshotMeta // the sound ones, newest first
+	Snapshots      []raft.SnapshotMeta // the undamaged snapshots, newest first
 	SnapshotErrors []error             // one for each damaged snapshot
-	// LacksState: no sound snapshot covers what was removed from the log. Only other members have
-	// this part of the state.
+	// LacksState is set if no undamaged snapshot covers the compacted entries. Only other members have that part of the
+	// state.
 	LacksState bool
 }
 
-// Inspect reads the data directory of a member, and changes nothing. It verifies the whole log, and
-// as many snapshots as it takes to find a sound one; with all it verifies every snapshot. The
-// logger gets what a member would log at its start.
+// Inspect reads the data directory of a member, and changes nothing. It verifies the whole log, and as many snapshots
+// as it takes to find an undamaged one; if all is set, it verifies every snapshot. The logger gets the lines that a
+// member would log at startup.
 //
 // Damage is in the report. An error means that there is no report: another process uses the
 // directory, or it holds no member.
@@ -56,7 +57,7 @@ func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 		return nil, err
 	}
 	r.LogError = err
-	if d.Member.Group == "" { // the log does not say, but a snapshot may
+	if d.Member.Group == "" { // the log does not name the group, but a snapshot may
 		cluster, group, err := snapshot.OwnerOf(filepath.Join(dir, snapshotDir))
 		if err == nil {
 			d.Member.Cluster, d.Member.Group = cluster, group
@@ -74,7 +75,7 @@ func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 	return r, r.readLog(d)
 }
 
-// identify finds out whose directory it is, and returns the first damage to the log.
+// identify sets d.Member to the owner of the directory, and returns the first damage that it finds in the log.
 func (d *Dir) identify() (err error) {
 	dir := filepath.Join(d.Path, logDir)
 	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
@@ -90,9 +91,9 @@ func (d *Dir) identify() (err error) {
 
 func (r *Report) readSnapshots(d Dir, all bool) (err error) {
 	if d.Member.ID == "" {
-		d.Member.ID = "unknown" // it would be recorded in new snapshots
+		d.Member.ID = "unknown" // the store needs an id, but only to record it in new snapshots
 	}
-	d.Logger = nil // the report has what would be logged
+	d.Logger = nil // the problems go into the report instead
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return err
@@ -130,7 +131,7 @@ func (r *Report) Witness() bool {
 
 func (r *Report) readLog(d Dir) (err error) {
 	d.Covered = func(raft.GroupID) raft.Index {
-		if r.Witness() { // see Covered
+		if r.Witness() { // a witness needs its whole log, see Covered
 			return 0
 		}
 		return r.newest().Last.Index
@@ -153,7 +154,7 @@ func (r *Report) readLog(d Dir) (err error) {
 	return r.load(store)
 }
 
-// load adds what the log has of the group.
+// load fills in the fields of the report that come from the log.
 func (r *Report) load(store logmanager.Store) error {
 	stored, err := store.Load(r.Member.Group)
 	if errors.Is(err, raft.ErrCorrupt) {
@@ -166,7 +167,8 @@ func (r *Report) load(store logmanager.Store) error {
 	newest := r.newest()
 	if stored.Base.Index > newest.Last.Index {
 		r.LacksState = true
-		newest = raft.SnapshotMeta{Last: stored.Base} // as if it were sound: what else is in the log?
+		// Pretend that the missing snapshot exists, to report on the rest of the log.
+		newest = raft.SnapshotMeta{Last: stored.Base}
 	}
 	tail, err := logmanager.NewTail(stored, newest, 0)
 	if err != nil {

@@ -22,10 +22,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Recover replaces the members of a group that has lost its quorum for good, in the data directory
-// of one of its members, which must not run. It appends the new configuration to the log, as a
-// leader of a later term would have, and returns it. Before that it copies the log to another
-// directory. With dryRun it only returns the configuration.
+// Recover performs a forced recovery in the data directory of a stopped member: it replaces the members of a group that
+// has permanently lost its quorum. It first copies the log to another directory. It then appends the new configuration
+// to the log, as a leader of a later term would have, and returns it. With dryRun it only returns the configuration.
 func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
 	if IsHost(dir) {
 		return next, fmt.Errorf("%w: %s is the directory of a Host: use raftctl dir recover",
@@ -55,7 +54,7 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configurati
 	return next, plan.carryOut(d, store)
 }
 
-// recovery is what will be written to one directory, for each group that is recovered.
+// recovery collects the log writes and audit records for the groups that are recovered in one data directory.
 type recovery struct {
 	writes  []logmanager.Write
 	records []AuditRecord
@@ -108,7 +107,7 @@ func (r *recovery) carryOut(d Dir, store logmanager.Store) error {
 	})
 }
 
-// covered returns the last index of the newest sound snapshot, as a member that starts would.
+// covered returns the last index of the newest undamaged snapshot, which a starting member would use.
 func (d Dir) covered(group raft.GroupID) raft.Index {
 	d.Member.Group = group
 	s, err := d.OpenSnapshots()
@@ -119,8 +118,8 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 	return Covered(s, d.Member.ID)
 }
 
-// Covered returns up to where a member can do without its log: the last index of its newest sound
-// snapshot; 0: there is none. A witness can do without none of it, since others may need it.
+// Covered returns the index up to which a member does not need its log: the last index of its newest undamaged
+// snapshot, or 0 if there is none. For a witness it returns 0, because other members may need all of its entries.
 func Covered(s snapshot.Store, id raft.PeerID) raft.Index {
 	for _, meta := range s.All() {
 		if !meta.Configuration.IsWitness(id) && s.Verify(meta.Last) == nil {
@@ -130,7 +129,7 @@ func Covered(s snapshot.Store, id raft.PeerID) raft.Index {
 	return 0
 }
 
-// tail returns the log as a member has it after a start.
+// tail returns the in-memory log that the member would have after a start.
 func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	stored, err := store.Load(d.Member.Group)
 	if err != nil {
@@ -149,13 +148,13 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 			break
 		}
 		if !errors.Is(err, raft.ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err // it may be transient: don't continue with an older snapshot
+			return nil, err // the error may be transient, so don't fall back to an older snapshot
 		}
 	}
 	return logmanager.NewTail(stored, newest, 0)
 }
 
-// nextWrite returns what [core.Core.ResetPeers] would write.
+// nextWrite returns the log write that [core.Core.ResetPeers] would make.
 func nextWrite(
 	m transport.Member, tail *logmanager.Tail, next raft.Configuration,
 ) (w logmanager.Write, err error) {
