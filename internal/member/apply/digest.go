@@ -15,11 +15,13 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 )
 
-// PinDigest pins the state for a digest. It is valid during a call of [Applier].Compare.
+// PinDigest captures a point-in-time view of the state, from which a digest is computed. It is valid only during a call
+// of [Applier].Compare.
 type PinDigest func() (fsm.Saver, error)
 
-// offerDigest offers the state once for each pending comparison. Exact means that the entry which
-// began it was applied just now; a snapshot or a durable state may be past it.
+// offerDigest calls Compare once for each pending state comparison. exact means that the entry that began the
+// comparison was applied just now. Otherwise the state may already be past that entry, for instance after a snapshot
+// was restored.
 func (a *Applier) offerDigest(exact bool) {
 	at := a.members.Verification.Pending
 	if at <= a.offered || a.Compare == nil {
@@ -33,8 +35,8 @@ func (a *Applier) offerDigest(exact bool) {
 	a.Compare(at, pin)
 }
 
-// Sum hashes a pinned state, and releases it. Members of all releases must get the same result:
-// docs/internals/FORMAT.md defines it.
+// Sum hashes a point-in-time view of the state, and releases the view. Members of all releases must get the same
+// result, which docs/internals/FORMAT.md defines.
 func Sum(ctx context.Context, state fsm.Saver) (message.Sum, error) {
 	if state == nil {
 		return message.Sum{}, errors.New("the state machine returned neither a Saver nor an error")

@@ -6,14 +6,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrCatchingUp means that there is no snapshot yet: a [fsm.Durable] state machine has entries that
-// the applier has not read again since the start.
+// ErrCatchingUp means that no snapshot can be taken yet, because a [fsm.Durable] state machine already contains entries
+// that the applier has not replayed since the restart.
 var ErrCatchingUp = fmt.Errorf("%w: this member has just started, and still reads the entries "+
 	"that its state machine has already; try again later", raft.ErrBusy)
 
-// Begin asks a [fsm.Durable] state machine up to where it has applied the log. These entries are
-// not applied again. What the applier itself knows, such as the sessions, still follows from them.
-// Begin must be called before anything else; for another state machine it does nothing.
+// Begin asks a [fsm.Durable] state machine up to which index it has applied the log. Those entries are not passed to it
+// again, but the applier still replays them to rebuild its own state, such as the sessions. Begin must be called before
+// any other method. For other state machines it does nothing.
 func (a *Applier) Begin() (kept raft.Index, err error) {
 	if a.durable == nil {
 		return 0, nil
@@ -32,8 +32,8 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 	return a.kept, err
 }
 
-// Lacks reports whether a snapshot contains no state (see [Cut].Mark), and the state machine has
-// lost the state that the snapshot stands for.
+// Lacks reports whether a snapshot is unusable because it has only metadata (see [Cut].Mark), and the state machine has
+// lost the state that the snapshot refers to.
 func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 	return meta.Mark && meta.State > a.kept && !a.witness
 }
@@ -41,12 +41,14 @@ func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 // NeedsState reports whether Restore would read the state in a snapshot, and not only its
 // configuration and sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
-	// No command has an index between these two, so the state may be that of a [Trial].
+	// If the state machine's index lies between the snapshot's last command and its last entry, no command can have set
+	// it. The state may then be a backup that an interrupted trial restore ([Trial]) has left behind.
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
 	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }
 
-// makeDurable has a [fsm.Durable] state machine make everything durable that was applied.
+// makeDurable makes a [fsm.Durable] state machine sync everything that was applied, and checks the index that it
+// reports.
 func (a *Applier) makeDurable() error {
 	if a.durable == nil {
 		return nil

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// fingerprint describes a result and all that it refers to, unexported fields included. It tells
-// whether the result is safe to encode, whether its encoding is faithful, and whether it has
-// changed since. It means nothing outside of this process.
+// fingerprint summarizes a command's result and everything that the result refers to, unexported fields included. It
+// shows whether the result is safe to encode, whether the encoding is lossless, and whether the result has changed
+// since. It is meaningful only within this process.
 type fingerprint struct {
 	sum   uint64 // equal for equal values of the same type
 	bytes int    // roughly how much memory the value holds
 
-	cyclic  bool // it refers to itself, so gob would overflow the stack, which ends the process
-	guarded bool // a part has a lock, and was not read
-	huge    bool // it is beyond the limits, and sum is useless
-	// varied is false if it has only booleans, integers and strings, in exported fields of types
-	// without methods. Then gob treats all values of the type alike.
+	cyclic  bool // the value refers to itself, so gob would overflow the stack and crash
+	guarded bool // a part of the value has a lock, and was not read
+	huge    bool // the value exceeds the limits, so sum is meaningless
+	// varied is false if the value has only booleans, integers and strings, in exported fields of types without
+	// methods. Gob then treats all values of the type alike.
 	varied bool
 }
 
 const (
-	maxResultValues = 1 << 20 // bounds the time: parts that are shared are visited once for each use
+	maxResultValues = 1 << 20 // bounds the time; a shared part is visited once for each reference
 	maxResultDepth  = 10_000  // bounds the stack, here and in gob
 )
 
@@ -43,7 +43,7 @@ func fingerprintOf(value any) fingerprint {
 type walker struct {
 	fingerprint
 	values int
-	path   map[reference]int // what leads to the current value, and at which depth
+	path   map[reference]int // the references that lead to the current value, with their depths
 }
 
 // reference identifies a pointer, map or slice.
@@ -57,7 +57,7 @@ func hashOf[T comparable](v T) uint64 { return maphash.Comparable(fingerprintSee
 
 func mix(a, b uint64) uint64 { return hashOf([2]uint64{a, b}) }
 
-// typed returns the sum of the content of an interface.
+// typed returns the hash of the content of an interface, including its type.
 func (w *walker) typed(v reflect.Value, depth int) uint64 {
 	if !v.IsValid() {
 		return 0
@@ -102,10 +102,10 @@ func (w *walker) walk(v reflect.Value, depth int) uint64 {
 	return uint64(v.Pointer()) // a channel, a function or an unsafe pointer
 }
 
-// follow returns the sum of what a pointer, map or slice refers to.
+// follow returns the hash of the data that a pointer, map or slice refers to.
 func (w *walker) follow(v reflect.Value, depth int) (sum uint64) {
 	ref := reference{typ: v.Type(), address: v.Pointer()}
-	if v.IsNil() || ref.address == localZone.Pointer() { // any goroutine may be loading that zone
+	if v.IsNil() || ref.address == localZone.Pointer() { // don't read time.Local, which another goroutine may be initializing
 		return uint64(ref.address)
 	}
 	if ref.length = 1; v.Kind() != reflect.Pointer {
@@ -125,7 +125,7 @@ func (w *walker) follow(v reflect.Value, depth int) (sum uint64) {
 	case v.Kind() == reflect.Pointer:
 		sum = w.walk(v.Elem(), depth)
 	case v.Kind() == reflect.Map:
-		for i := v.MapRange(); !w.huge && i.Next(); { // the order does not matter to a sum
+		for i := v.MapRange(); !w.huge && i.Next(); { // addition makes the hash independent of the iteration order
 			sum += mix(w.walk(i.Key(), depth), w.walk(i.Value(), depth))
 		}
 	case ref.typ.Elem().Kind() == reflect.Uint8:
@@ -152,7 +152,7 @@ func (w *walker) fields(v reflect.Value, depth int) (sum uint64) {
 	for i := range t.NumField() {
 		if !t.Field(i).IsExported() {
 			if w.varied = true; isProtobuf(t) {
-				continue // a cache, which changes when the caller sends the message
+				continue // skip protobuf's caches, which change when the caller sends the message
 			}
 		}
 		sum = mix(sum, w.walk(v.Field(i), depth))
@@ -173,8 +173,8 @@ func isProtobuf(t reflect.Type) bool {
 	return true
 }
 
-// hasLock reports whether a struct is made for use by several goroutines. To read one of its maps
-// while another goroutine writes it would end the process.
+// hasLock reports whether a struct has a lock or an atomic, and so may be used concurrently. Reading one of its maps
+// while another goroutine writes it would crash the process.
 func hasLock(t reflect.Type) bool {
 	for f := range t.Fields() {
 		if f.Type.Kind() == reflect.Pointer {

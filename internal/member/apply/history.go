@@ -3,19 +3,19 @@ package apply
 import "github.com/jraft-go/jraft/raft"
 
 const (
-	// keptResults is how many entries may be applied before a member learns where those are that it
-	// forwarded: on a busy machine the leader's reply can arrive after a whole window of small ones.
+	// keptResults is how many results are kept for forwarded commands whose log position is still unknown. On a busy
+	// machine, the leader's reply can arrive after a whole replication window of small entries has been applied.
 	keptResults  = 1 << 15
-	firstResults = 1 << 4  // what the ring begins with
+	firstResults = 1 << 4  // the initial size of the ring
 	spareResults = 1 << 12 // the largest ring that is kept for reuse
 	keptRuns     = 64
 )
 
-// history remembers recent entries: their terms, and their results while these are wanted.
+// history remembers the terms of recently applied entries and, while KeepResults is on, their results.
 type history struct {
 	keeping bool
-	ring    []kept     // by index modulo its length; nil until needed
-	lo, hi  raft.Index // the ring holds exactly lo..hi; lo > hi: it is empty
+	ring    []kept     // indexed by log index modulo its length; allocated on demand
+	lo, hi  raft.Index // the ring holds exactly lo..hi, and is empty if lo > hi
 	runs    []run      // the terms of recent entries, oldest first; at most keptRuns
 }
 
@@ -24,7 +24,7 @@ type kept struct {
 	value any
 }
 
-// run is a series of applied entries of one term, from first up to the next run.
+// run is a sequence of applied entries with the same term, from first up to the next run.
 type run struct {
 	first raft.Index
 	term  raft.Term
@@ -97,18 +97,17 @@ func (h *history) jump(next raft.Index, last raft.LogID) {
 	h.begin(run{last.Index, last.Term})
 }
 
-// lookup returns the result of an entry; known is false if it is no longer kept, or if another
-// entry was applied at that index. It also returns the term of the entry that was applied there; 0:
-// unknown.
+// lookup returns the result of an entry. known is false if the result is no longer kept, or if a different entry was
+// applied at that index. term is the term of the entry that was applied there, or 0 if that is unknown.
 func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) {
 	for i, r := range h.runs {
 		if r.first > at.Index {
 			break
 		}
 		term = r.term
-		// The terms that a snapshot has replaced are unknown, but not later than that of its last entry.
-		// And if that entry is of the term in which the command was placed, the same leader wrote both,
-		// so the snapshot covers the command (§5.3, Log Matching).
+		// The terms of the entries that a snapshot has replaced are unknown, but no later than the term of its last
+		// entry. If that entry has the term in which the command was appended, the same leader wrote both, so the
+		// snapshot covers the command (§5.3, Log Matching).
 		if term == 0 && i+1 < len(h.runs) && h.runs[i+1].term <= at.Term {
 			term = h.runs[i+1].term
 		}

@@ -4,10 +4,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Lead reports which term this member leads; 0: none, and cause is why it no longer does. The
-// watcher's OnLeaderStart is called when the first entry of that term is applied, because only then
-// does the state contain everything that earlier leaders acknowledged (§8). Each OnLeaderStart is
-// followed by one OnLeaderStop. Intermediate changes may be left out.
+// Lead reports the term in which this member is the leader. A term of 0 means that it does not lead, and cause says
+// why. The state machine's OnLeaderStart is called when the first entry of that term is applied, because only then does
+// the state contain everything that earlier leaders acknowledged (§8). Each OnLeaderStart is followed by one
+// OnLeaderStop. Intermediate changes may be skipped.
 func (a *Applier) Lead(term raft.Term, cause error) error {
 	a.leads = term
 	if a.started != 0 && a.started != term {

@@ -10,12 +10,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Ledger tells readers of the log what an applied entry did, where the entry alone does not say: a
-// command of a session may have been a repeat, and the last chunk of a backup may have been
-// rejected. It lists only the rare outcomes. It may be read concurrently with its applier.
+// Ledger tells readers of the log whether an applied entry took effect, where the entry alone does not show that: a
+// command of a session may have been a duplicate, and the last chunk of a backup may have been rejected. It stores only
+// the rare outcomes. It may be read concurrently with its applier.
 type Ledger struct {
 	mu     sync.RWMutex
-	after  raft.Index   // nothing is known up to here
+	after  raft.Index   // the ledger has no information about the entries up to this index
 	listed []raft.Index // skipped commands and completed restores, ascending
 }
 
@@ -25,7 +25,8 @@ const maxListed = 1 << 17
 // Ledger returns the applier's ledger.
 func (a *Applier) Ledger() *Ledger { return &a.ledger }
 
-// note must be called before the entry counts as applied.
+// note records that the entry at i was a skipped command or a completed restore. Call it before the entry counts as
+// applied.
 func (l *Ledger) note(i raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +37,7 @@ func (l *Ledger) note(i raft.Index) {
 	l.listed = append(l.listed, i)
 }
 
-// restart records that the entries up to an index came as a snapshot.
+// restart clears the ledger, because a snapshot has replaced the entries up to after.
 func (l *Ledger) restart(after raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,8 +55,8 @@ func (l *Ledger) lookup(i raft.Index) (noted bool, err error) {
 	return noted, nil
 }
 
-// Command returns the command that the state machine was given for an applied entry; false: none.
-// The error wraps [raft.ErrCompacted] if that is no longer known, or the entry replaced the state.
+// Command returns the command that was passed to the state machine for an applied entry, or false if there was none.
+// The error wraps [raft.ErrCompacted] if that is no longer known, or if the entry replaced the state.
 func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error) {
 	switch e.Kind {
 	case raft.EntryCommand:
@@ -79,7 +80,7 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 	return command, false, nil
 }
 
-// takeSession is [sessions.take] for the entry at an index.
+// takeSession calls [sessions.take] for the entry at index i, and records a skipped command in the ledger.
 func (a *Applier) takeSession(i raft.Index, c *message.Session) *settled {
 	known := a.sessions.take(c)
 	if known != nil && c.Op == message.SessionCommand {

@@ -22,8 +22,8 @@ type Panic struct {
 	Argument string
 }
 
-// Recovered returns the error for the result of recover; nil: the goroutine was ended by
-// runtime.Goexit. It must be called by the deferred function.
+// Recovered returns the error for r, the result of recover. A nil r means that the goroutine was ended by
+// runtime.Goexit. Recovered must be called from the deferred function, to capture the stack.
 func Recovered(where string, r any) *Panic {
 	cause, ok := r.(error)
 	switch {
@@ -35,8 +35,8 @@ func Recovered(where string, r any) *Panic {
 	return &Panic{Where: where, Cause: cause, Stack: debug.Stack()}
 }
 
-// Error returns where the panic was, and its value. That may hold a client's text, so it is quoted
-// if it could forge a line of a log.
+// Error returns where the panic happened, and its value. The value may contain a client's text, so it is quoted if it
+// could forge a log line.
 func (p *Panic) Error() string {
 	if p.Argument == "" {
 		return p.summary()
@@ -52,7 +52,7 @@ func (p *Panic) summary() string {
 	return fmt.Sprintf("panic in %s: %s", p.Where, value)
 }
 
-// Unwrap returns the value, if it was an error.
+// Unwrap returns the panic's value as an error.
 func (p *Panic) Unwrap() error { return p.Cause }
 
 // ForCallers returns a member's fault in the form that its callers get. The text lacks the argument of a command that

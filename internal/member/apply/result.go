@@ -10,26 +10,27 @@ import (
 	"sync"
 )
 
-// result is the result of a command that may be repeated. It is encoded when the command is
-// applied, because the caller who gets it may change it, and because snapshots contain it. A value
-// without a faithful encoding is kept as it is, and lost when it changes or the member restarts. An
-// error is kept in both ways, so that errors.Is works with it until then.
+// result is the stored result of a session's command, which may be retried. It is encoded when the command is applied,
+// because the caller may modify the value, and because snapshots contain it. A value without a lossless encoding is
+// kept in memory instead, and is lost when it changes or the member restarts. An error is kept in both forms, so that
+// errors.Is works with it until then.
 type result struct {
-	encoded []byte // nil: see live
-	live    *live  // nil: see encoded; if both are, nothing is kept
+	encoded []byte // nil if the value has no encoding
+	live    *live  // nil if the encoding suffices; if both are nil, the result is lost
 }
 
-// live is a value that the state machine and the first caller may have as well.
+// live is an in-memory result, which the state machine and the first caller may still refer to.
 type live struct {
 	value any
 	was   fingerprint
 }
 
-// liveBytes is the least that a live value counts with: it may hold more than can be seen.
+// liveBytes is the minimum size at which an in-memory result is counted, because it may hold more memory than
+// reflection shows.
 const liveBytes = 16 << 10
 
-// The first byte of an encoded result says what follows. The numbers are part of the disk format.
-// Every release takes a number that it does not know for a lost result.
+// The first byte of an encoded result says what follows. The numbers are part of the disk format. Every release treats
+// an unknown number as a lost result.
 const (
 	resultNil    = 0
 	resultFalse  = 1
@@ -45,7 +46,7 @@ const (
 	resultNilBytes = 10
 )
 
-// resultOf encodes the common types itself, because gob takes microseconds.
+// resultOf converts a value into a stored result. It encodes the common types directly, because gob takes microseconds.
 func resultOf(value any) result {
 	number := func(kind byte, n uint64) result {
 		return result{encoded: binary.LittleEndian.AppendUint64([]byte{kind}, n)}
@@ -75,7 +76,7 @@ func resultOf(value any) result {
 	return otherResult(value)
 }
 
-// otherResult returns the result for a value of any type.
+// otherResult converts a value of a type that resultOf does not encode directly.
 func otherResult(value any) (r result) {
 	was := fingerprintOf(value)
 	if was.huge {
@@ -94,12 +95,12 @@ func otherResult(value any) (r result) {
 	return r
 }
 
-// faithfulTypes is the set of the [reflect.Type] whose values all come back from gob as they were.
-// To decode a value takes much longer than to encode it.
+// faithfulTypes is the set of each [reflect.Type] whose values are known to survive a gob round trip. It saves the
+// check, because decoding a value takes much longer than encoding it.
 var faithfulTypes sync.Map
 
-// encodeFaithfully returns nil unless the encoding decodes to an equal value. Gob drops unexported
-// fields, flattens pointers, and takes what is empty or points to zero for nil.
+// encodeFaithfully returns the gob encoding of value, or nil if that does not decode to an equal value. Gob drops
+// unexported fields, flattens pointers, and turns empty values and pointers to zero into nil.
 func encodeFaithfully(value any, was fingerprint) []byte {
 	b, err := encodeGob(value)
 	if err != nil {
@@ -117,8 +118,8 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError returns nil if the error has no text, or if it stands for success, as a nil *MyError
-// or a code of 0 does: the text would come back as a refusal.
+// encodeError encodes the text of an error. It returns nil if the Error method panics, or if the value stands for
+// success, as a nil *MyError or a code of 0 does: its text would be decoded as a real error.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil
@@ -150,7 +151,7 @@ func (r *result) value() (any, error) {
 	case kind <= resultTrue && len(b) == 0:
 		return kind == resultTrue, nil
 	case kind == resultInt && len(b) == 8:
-		if n := int64(binary.LittleEndian.Uint64(b)); int64(int(n)) == n { // int may be smaller here
+		if n := int64(binary.LittleEndian.Uint64(b)); int64(int(n)) == n { // int may have only 32 bits here
 			return int(n), nil
 		}
 	case kind == resultInt64 && len(b) == 8:
@@ -189,7 +190,7 @@ func decodeGob(b []byte) (value any, err error) {
 	return value, err
 }
 
-// panicked returns the error for a panic in a type's own encoding.
+// panicked converts a panic in a type's own encoding methods into an error. If r is nil, it returns err.
 func panicked(r any, err error) error {
 	if r != nil {
 		return fmt.Errorf("panic: %v", r)

@@ -12,34 +12,34 @@ import (
 type Runner struct {
 	applier *Applier
 	report  func()
-	failed  func(error) // nil: it was called
+	failed  func(error) // set to nil once it has been called
 
-	workers *Workers     // nil: the runner has its own goroutine
-	next    *Runner      // in their queue
-	wakeUps atomic.Int64 // that no worker has dealt with; above 0 the runner is queued or running
+	workers *Workers     // nil if the runner has its own goroutine
+	next    *Runner      // the next runner in the workers' queue
+	wakeUps atomic.Int64 // the unhandled wake-ups; above 0, the runner is queued or running
 
-	// notified counts the waiters of the current work that were notified, in their order, or are about
-	// to be. Stop sets it to takenByStop, and its caller notifies the others.
+	// notified counts the waiters of the current work that were notified, or are about to be, in order. Stop sets it to
+	// takenByStop, and Stop's caller notifies the remaining waiters.
 	notified atomic.Int64
 
 	mu      sync.Mutex
 	queue   Work
-	current Work             // what the applying goroutine works on
-	pin     func(Cut, error) // nil: nobody wants a cut
-	state   bool             // the cut has to contain the state
-	shrinks bool             // see Shrink
+	current Work             // the work that is being applied
+	pin     func(Cut, error) // the callback of a pending call of Pin, or nil
+	state   bool             // the withState argument of that call
+	shrinks bool             // Shrink was requested
 
-	stopped atomic.Bool // says what stop does, without a cache miss for each entry
+	stopped atomic.Bool // set when stop is closed, and cheaper to check for each entry
 	wake    chan struct{}
-	cause   error // why it was stopped; set before stopped
+	cause   error // why the runner was stopped; set before stopped
 	stop    chan struct{}
 	ended   chan struct{}
 }
 
 const takenByStop = -1
 
-// Start starts the goroutine. It calls report after each stretch of work, and failed once if the
-// state machine fails. Neither may block.
+// Start runs an applier in a new goroutine. It calls report after each batch of work, and failed once if the state
+// machine fails. Neither function may block.
 func Start(a *Applier, report func(), failed func(error)) *Runner {
 	r := newRunner(a, report, failed)
 	go r.run()
@@ -59,7 +59,7 @@ func newRunner(a *Applier, report func(), failed func(error)) *Runner {
 	return r
 }
 
-// Enqueue hands over work. It copies the slices and never waits for the state machine.
+// Enqueue adds work to the queue. It copies the slices, and never waits for the state machine.
 func (r *Runner) Enqueue(w *Work) {
 	r.mu.Lock()
 	r.queue.Add(w)
@@ -77,8 +77,8 @@ func (r *Runner) wakeUp() {
 	}
 }
 
-// Pin asks for a cut. The applying goroutine calls take between two stretches of work, or never if
-// the runner ends first. Only one cut may be requested at a time. See [Applier.Pin] for withState.
+// Pin requests a point-in-time view of the state. The applier's goroutine calls take between two batches of work, or
+// never if the runner ends first. Only one request may be pending. See [Applier.Pin] for withState.
 func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.mu.Lock()
 	r.pin, r.state = take, withState
@@ -86,15 +86,15 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
-// PinDuring runs f in another goroutine, and makes the cuts that are requested until it returns.
-// Only the applying goroutine may call it, in a [Trial].
+// PinDuring runs f in another goroutine, and serves calls of Pin until f returns. Only the applier's goroutine may call
+// it, during a [Trial].
 func (r *Runner) PinDuring(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f()
 	}()
-	defer r.wakeUp() // for the work that has arrived in the meantime
+	defer r.wakeUp() // the loop below consumes the wake-ups for newly queued work
 	for {
 		r.takePin()
 		select {
@@ -105,7 +105,7 @@ func (r *Runner) PinDuring(f func()) {
 	}
 }
 
-// takePin makes the cut that was requested, if there is one.
+// takePin serves the pending call of Pin, if there is one.
 func (r *Runner) takePin() {
 	r.mu.Lock()
 	take, withState := r.pin, r.state
@@ -116,10 +116,10 @@ func (r *Runner) takePin() {
 	}
 }
 
-// Stop ends the runner after the entry or batch that the state machine is applying. It does not
-// wait for that, see [Runner.Ended], so a state machine that hangs delays nobody. It returns the
-// waiters that were not notified, for the caller to notify: first, in log order, those whose
-// commands are committed; then the late ones. Nothing may be enqueued afterwards.
+// Stop ends the runner after the entry or batch that the state machine is applying. It does not wait for that (see
+// [Runner.Ended]), so a state machine that hangs delays nobody. It returns the waiters that were not notified, for the
+// caller to notify: those whose commands are committed, in log order, and the [Late] ones. Nothing may be enqueued
+// afterwards.
 func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,13 +148,13 @@ func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	return waiters, late
 }
 
-// claim reports whether the applying goroutine may notify the next waiter.
+// claim reports whether the applier may notify the next waiter. It returns false once Stop has taken over the waiters.
 func (r *Runner) claim() bool {
 	n := r.notified.Load()
 	return n != takenByStop && r.notified.CompareAndSwap(n, n+1)
 }
 
-// Ended is closed when the runner has ended.
+// Ended returns a channel that is closed when the runner has ended.
 func (r *Runner) Ended() <-chan struct{} { return r.ended }
 
 // run is the runner's own goroutine.
@@ -173,7 +173,7 @@ func (r *Runner) drain() {
 	}
 }
 
-// step does one stretch of work. It reports false if the runner has ended.
+// step applies one batch of queued work. It returns false if the runner has ended.
 func (r *Runner) step() (alive bool) {
 	now, shrinks := r.swap()
 	returned := false
@@ -216,21 +216,21 @@ func (r *Runner) abandon(now *Work, panicked any) {
 		a.fault = Recovered("the applier", panicked)
 	}
 	r.reportFault()
-	now.finish(haltable{a}) // refuses what is left
+	now.finish(haltable{a}) // fails the remaining waiters
 }
 
-// finish waits for Stop, drops the work that is left, and ends leadership.
+// finish waits for Stop, drops the remaining work, and tells the state machine that leadership has ended.
 func (r *Runner) finish() {
 	<-r.stop
 	w, _ := r.swap()
 	w.Leads = r.applier.leads
-	// This releases the snapshots. The applier is halted, and the waiters belong to Stop's caller.
+	// This only releases the queued snapshots: the applier is halted, and the waiters belong to Stop's caller.
 	w.Do(haltable{r.applier})
 	_ = r.applier.Lead(0, r.cause)
 	r.applier.discard()
 }
 
-// swap takes the queued work, and reuses the slices of the finished work for the next.
+// swap takes the queued work, and reuses the slices of the finished work for the new queue.
 func (r *Runner) swap() (w Work, shrinks bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,8 +13,8 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession
 }
 
-// decodeSession fails only if members of a newer release may understand the entry. What nobody
-// understands has an outcome, the same on every member.
+// decodeSession decodes a session entry. It returns an error only if members of a newer release may understand the
+// entry. A corrupt entry, which no member understands, gets a known outcome that is the same on every member.
 func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
 	c, err = message.DecodeSession(e.Data)
 	switch {
@@ -26,7 +26,7 @@ func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error)
 	return c, nil, nil
 }
 
-// applySession applies an entry of a session on its own; false: the member has failed.
+// applySession applies a session entry outside of a batch. It returns false if the member has failed.
 func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	c, known, err := decodeSession(e)
 	if err != nil {
@@ -39,7 +39,7 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	if known != nil {
 		return known, true
 	}
-	if e.Index <= a.kept { // only its result is lost
+	if e.Index <= a.kept { // the state machine applied it before the restart, so only its result is lost
 		a.sessions.applied(&c, e.ID(), result{})
 		return refused(raft.Committed, "%w", ErrNoResult), true
 	}
@@ -55,17 +55,17 @@ func asCommand(e *raft.Entry, command []byte) raft.Entry {
 		Data: command}
 }
 
-// series says which entries of a batch belong to sessions.
+// series tracks which entries of a batch belong to sessions.
 type series struct {
 	parts    []part
-	commands []raft.Entry // buffer of take
+	commands []raft.Entry // a reusable buffer for take
 }
 
-// part is an entry of a session.
+// part is a session entry in a batch.
 type part struct {
-	position int // in the batch
+	position int // the entry's position in the batch
 	session  message.Session
-	known    *settled // nil: the command must be applied
+	known    *settled // the outcome, or nil if the command must be applied
 }
 
 func (s *series) reset() {
@@ -74,13 +74,13 @@ func (s *series) reset() {
 	s.parts, s.commands = s.parts[:0], s.commands[:0]
 }
 
-// admit adds an entry of a session to the batch. It returns false if the entry needs the outcome of
-// another one in the batch, or if this member does not understand it.
+// admit adds a session entry to the batch. It returns false if the entry depends on the outcome of another entry in the
+// batch, or if this member can't decode it.
 func (a *Applier) admit(position int, e *raft.Entry) bool {
 	c, known, err := decodeSession(e)
 	switch {
 	case position > 0 && (err != nil || a.sessions.applying(&c)):
-		return false // it begins the next batch
+		return false // the entry begins the next batch
 	case err != nil:
 		a.fault = err
 		return false
@@ -91,7 +91,7 @@ func (a *Applier) admit(position int, e *raft.Entry) bool {
 	return true
 }
 
-// take returns the commands of a batch that must be applied.
+// take returns the entries of a batch that must be passed to the state machine, as ordinary commands.
 func (s *series) take(entries []raft.Entry) []raft.Entry {
 	if len(s.parts) == 0 {
 		return entries
@@ -133,7 +133,7 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 	}
 }
 
-// answer notifies a waiter of the result of an entry, which may be a [settled].
+// answer notifies a waiter of an entry's result. value is either the state machine's result or a *[settled].
 func (a *Applier) answer(w Waiter, at raft.LogID, value any) {
 	s, ok := value.(*settled)
 	if !ok {

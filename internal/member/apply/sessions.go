@@ -11,21 +11,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SessionLimits bound what is remembered for the sessions of a group. Beyond them the session that
-// was used least recently expires. All members must have the same limits, forever.
+// SessionLimits bound the size of a group's session table. Beyond them, the least recently used session expires. All
+// members must have the same limits, forever.
 type SessionLimits struct {
 	Sessions int
-	Answers  int // commands that were applied and may be repeated, of all sessions
+	Answers  int // the limit of remembered commands, over all sessions
 }
 
 var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
 
 const (
-	// SessionWindow is how far the number of a command may be above the last one that all earlier ones
-	// are answered to.
+	// SessionWindow limits how far a command's number may exceed the number up to which all commands of its session are
+	// answered.
 	SessionWindow = 1024
-	// maxResultBytes bounds the results that are kept, of all sessions. Beyond it, those of the least
-	// recently used sessions are forgotten, and the sessions stay.
+	// maxResultBytes limits the total size of the stored results. Beyond it, the results of the least recently used
+	// sessions are dropped, but the sessions stay.
 	maxResultBytes = 16 << 20
 )
 
@@ -35,14 +35,14 @@ var ErrNoResult = errors.New("the command was applied, but its result is no long
 // sessions remembers which commands of each session were applied, so that none is applied twice
 // (thesis §6.3).
 //
-// Invariant: except for the results it depends only on the entries, so it is the same on every
-// member. Results need not be: a member may return what others don't, and forget what they keep.
+// Invariant: except for the results, the table depends only on the log, so it is the same on every member. Results may
+// differ: a member may return a different value, or drop a result that others keep.
 type sessions struct {
 	limits  SessionLimits
 	byID    map[raft.SessionID]*list.Element
-	order   *list.List // of *session, the least recently used first
-	answers int        // of all sessions
-	bytes   int        // of their results
+	order   *list.List // holds *session, the least recently used first
+	answers int        // the number of answers in all sessions
+	bytes   int        // the total size of their results
 }
 
 func newSessions(l SessionLimits) *sessions {
@@ -52,19 +52,19 @@ func newSessions(l SessionLimits) *sessions {
 type session struct {
 	id       raft.SessionID
 	answered uint64   // no command up to this number will be repeated
-	answers  []answer // of the commands above that were applied, ordered by number
+	answers  []answer // the applied commands above answered, sorted by number
 }
 
-// answer is what is remembered of one command.
+// answer is the session table's record of one applied command.
 type answer struct {
 	number uint64
-	sum    uint32     // of the command
-	at     raft.LogID // where it was applied; zero: it is being applied
+	sum    uint32     // the checksum of the command
+	at     raft.LogID // where the command was applied; zero while it is being applied
 	result result
 }
 
-// settled is the value of an entry whose waiter gets something else than what the state machine
-// has just returned: the answer to a repeated command, or an error.
+// settled is the outcome of a session entry that is decided without calling the state machine: the stored answer to a
+// retried command, or an error.
 type settled struct {
 	at    raft.LogID // where the command was applied
 	value any
@@ -81,7 +81,7 @@ func (s *session) find(number uint64) (i int, found bool) {
 	})
 }
 
-// applying reports whether the command is in the batch that is being put together.
+// applying reports whether the same command is already in the batch that is being assembled.
 func (t *sessions) applying(c *message.Session) bool {
 	e := t.byID[c.ID]
 	if e == nil || c.Op != message.SessionCommand {
@@ -92,8 +92,8 @@ func (t *sessions) applying(c *message.Session) bool {
 	return found && s.answers[i].at.Index == 0
 }
 
-// take carries out an entry in log order. Nil means that its command must be applied, and then
-// given to applied.
+// take updates the session table for an entry, and must be called in log order. If it returns nil, the caller must
+// apply the command, and then pass its result to applied.
 func (t *sessions) take(c *message.Session) *settled {
 	e := t.byID[c.ID]
 	switch {
@@ -107,7 +107,7 @@ func (t *sessions) take(c *message.Session) *settled {
 			t.remove(e)
 		}
 		return &settled{}
-	case e == nil: // nobody knows any longer whether it was applied
+	case e == nil: // it is no longer known whether the command was applied
 		return refused(raft.Unknown, "%w", raft.ErrSessionExpired)
 	}
 	t.order.MoveToBack(e)
@@ -149,12 +149,12 @@ func (a *answer) again() *settled {
 func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	e := t.byID[c.ID]
 	if e == nil {
-		return // it has expired in the same batch
+		return // the session has expired in the same batch
 	}
 	s := e.Value.(*session)
 	i, found := s.find(c.Number)
 	if !found {
-		return // a command in the same batch has said that this one won't be repeated
+		return // a command in the same batch has declared this one answered
 	}
 	a := &s.answers[i]
 	a.at, a.result = at, r
@@ -163,7 +163,8 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	}
 }
 
-// forgetResults makes room for results. It frees half of it, so that it is rarely called.
+// forgetResults drops the results of the least recently used sessions. It frees half of the limit, so that it is rarely
+// called.
 func (t *sessions) forgetResults() {
 	for e := t.order.Front(); e != nil && t.bytes > maxResultBytes/2; e = e.Next() {
 		for i := range e.Value.(*session).answers {
@@ -174,7 +175,7 @@ func (t *sessions) forgetResults() {
 	}
 }
 
-// settle forgets the answers up to a number.
+// settle drops a session's answers up to the number answered.
 func (t *sessions) settle(s *session, answered uint64) {
 	if answered <= s.answered {
 		return
@@ -190,7 +191,7 @@ func (t *sessions) settle(s *session, answered uint64) {
 	t.answers -= n
 }
 
-// add adds a session as the one used last.
+// add adds a session as the most recently used, and expires the oldest sessions beyond the limit.
 func (t *sessions) add(s *session) {
 	t.byID[s.id] = t.order.PushBack(s)
 	for len(t.byID) > t.limits.Sessions {

@@ -19,7 +19,7 @@ import (
 //	          index, term, bytes of the result, result
 const sessionsVersion = 1
 
-// encode returns nil if there are no sessions.
+// encode returns the session table in the form that snapshots store, or nil if there are no sessions.
 func (t *sessions) encode() []byte {
 	if len(t.byID) == 0 {
 		return nil
@@ -81,7 +81,7 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 	return t, nil
 }
 
-// decoder reads what is left of the encoded sessions, until it finds something bad.
+// decoder reads an encoded session table. After malformed input it sets bad, and returns only zero values.
 type decoder struct {
 	rest []byte
 	bad  bool

@@ -6,10 +6,10 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// Shrink frees the buffers of the runner and its applier, after the work that is queued. It does
-// not wait, and causes no report.
+// Shrink frees the buffers of the runner and its applier, after the queued work is done. It does not wait, and does not
+// cause a call of the report function.
 func (r *Runner) Shrink() {
-	if r.workers != nil && r.wakeUps.CompareAndSwap(0, 1) { // it is idle, so no worker need wake up
+	if r.workers != nil && r.wakeUps.CompareAndSwap(0, 1) { // the runner is idle, so shrink it here without waking a worker
 		r.shrink()
 		if r.wakeUps.Add(-1) > 0 {
 			r.workers.add(r)
@@ -22,7 +22,7 @@ func (r *Runner) Shrink() {
 	r.wakeUp()
 }
 
-// shrink carries out Shrink. All waiters of the current work were notified.
+// shrink frees the buffers. All waiters of the current work must have been notified.
 func (r *Runner) shrink() {
 	r.applier.Shrink()
 	r.mu.Lock()

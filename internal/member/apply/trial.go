@@ -7,37 +7,38 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trial finds out whether the state machine can read a backup, before any other member gets it.
+// Trial is a trial restore: it finds out whether the state machine can read a backup, before any other member gets it.
 //
-// It takes place at two entries without a command in between: the first chunk of an empty restore,
-// and the chunk that aborts it. On every other member, and after a restart, these change nothing.
-// The member that has the backup restores it at the first, and its own state at the second. So the
-// indexes that the state machine sees keep rising, and a [fsm.Durable] one that has the index of
-// the first is known to hold no valid state.
+// It uses two entries without a command between them: the first chunk of an empty restore, and the chunk that aborts
+// that restore. On every other member, and after a restart, these entries change nothing. The member that has the
+// backup restores the backup at the first entry, and its own state at the second. So the indexes that the state machine
+// sees keep increasing, and a [fsm.Durable] state machine that is at the first entry's index is known to hold no valid
+// state.
 //
 // A Trial is valid during a call of [Applier].Try.
 type Trial struct {
-	ID    uint64 // of the empty restore
+	ID    uint64 // the ID of the empty restore
 	a     *Applier
 	first raft.LogID
 }
 
-// Verdict is the result of the second entry of a [Trial], on the member that has carried it out.
+// Verdict is the outcome of a [Trial]. It is the result of the trial's second entry, on the member that has performed
+// the trial.
 type Verdict struct {
-	Err error // why the backup must not be restored; nil: it may
+	Err error // why the backup must not be restored, or nil if it may be
 }
 
 // ErrUnreadable means that the state machine has refused a backup in a [Trial].
 var ErrUnreadable = fmt.Errorf("%w: the state machine can't read the backup", raft.ErrFormat)
 
-// abort applies the chunk that aborts the staged restore, and offers a trial where one is possible.
+// abort applies the chunk that aborts the staged restore, and calls Try if a trial restore is possible at this entry.
 func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	t := Trial{a.staging.ID, a, raft.LogID{Term: a.staging.term, Index: a.staging.First}}
 	a.discard()
 	if a.Try == nil || a.kept >= t.first.Index {
 		return nil, true
 	}
-	a.applied, a.trying = e.ID(), true // the snapshot of the trial covers this entry
+	a.applied, a.trying = e.ID(), true // the snapshot that precedes the trial covers this entry
 	if a.Progress != nil {
 		a.Progress(e.Index)
 	}
@@ -48,7 +49,8 @@ func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	return result, a.fault == nil
 }
 
-// Check returns the verdict if that takes no [Trial.Run]; otherwise nil.
+// Check returns the verdict if it can be reached without restoring the backup. If it returns nil, [Trial.Run] must
+// decide.
 func (t Trial) Check(backup Snapshot) *Verdict {
 	if err := t.a.checkBackupVersion(backup.Meta()); err != nil {
 		return &Verdict{err}
@@ -71,21 +73,20 @@ func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	return nil
 }
 
-// CanReturnTo reports whether a snapshot was taken during the trial, so that it can undo the trial.
+// CanReturnTo reports whether the snapshot own was taken for this trial, so that restoring it undoes the trial.
 func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 	return own.Last == t.a.applied && own.State == own.Last.Index && !own.Mark
 }
 
-// Run restores the backup, and then a durable snapshot that the trial can return to. It does the
-// latter in any case, because a Restore that fails may have replaced a part of the state. Nobody
-// may read the state in the meantime. Nil means that the state did not come back, which fails the
-// member.
+// Run restores the backup, and then own, a durable snapshot of the member's real state. It restores own even if the
+// backup fails, because a failed Restore may have replaced a part of the state. Nobody may read the state in the
+// meantime. Run returns nil if own could not be restored, which fails the member.
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
 	refusal := a.machine.Restore(a.placed(backup, t.first))
 	err := a.machine.Restore(own)
 	if a.kept = a.applied.Index; err == nil && a.durable != nil {
-		_, err = a.durable.Applied() // no power loss may bring the backup back
+		_, err = a.durable.Applied() // sync, so that a power loss can't bring the backup back
 	}
 	if err != nil {
 		a.fault = fmt.Errorf("apply: after trying a backup, the state machine failed to restore its own "+
@@ -104,7 +105,8 @@ func verdictOf(refusal error) *Verdict {
 	return &Verdict{refusal}
 }
 
-// errLeftByTrial is the error of a member that ended in a trial, and has lost its snapshot since.
+// errLeftByTrial is the error of a member that stopped during a trial restore, and has since lost the snapshot of its
+// real state.
 var errLeftByTrial = fmt.Errorf("%w: the state machine holds a backup that this member was trying "+
 	"when it ended, and the snapshot of its real state is lost. Move the data of the state machine "+
 	"away: the member then gets the state from the others", raft.ErrCorrupt)

@@ -2,28 +2,28 @@ package apply
 
 import "github.com/jraft-go/jraft/raft"
 
-// Work is what an applier is given to do, and also its queue. Entries, Waiters, Late and Restore
-// add up until they are done; of the other fields only the newest value counts.
+// Work is a batch of work for an applier, and also serves as its queue. Entries, Waiters, Late and Restore accumulate
+// until they are done. Of the other fields, only the newest value counts.
 type Work struct {
 	Entries []raft.Entry // the entries that follow those enqueued before
 	Waiters []Waiter     // one for each entry, nil where nobody waits
-	Restore *Restoration // restored after Entries; nil: no snapshot
-	Late    []Late       // for entries that are enqueued already, now or before
-	Leads   raft.Term    // the term that this member leads; 0: none
-	Cause   error        // why it no longer leads
+	Restore *Restoration // a snapshot to restore after Entries, or nil
+	Late    []Late       // the waiters for entries that were enqueued without them
+	Leads   raft.Term    // the term in which this member is the leader, or 0
+	Cause   error        // why the member no longer leads
 	Keep    bool         // see [Applier.KeepResults]
 
 	kept     bool // Keep was set for some of the entries
 	restores []restore
 
-	// done is how far Do has come. User code may end the goroutine at any point, and finish
-	// continues from there.
+	// done records the progress of Do. User code may end the goroutine at any point, and finish then continues from
+	// there.
 	done struct{ entries, restores, late int }
 }
 
-// restore is a snapshot between two entries.
+// restore is a queued snapshot that is restored between two entries.
 type restore struct {
-	after int // the number of entries before it
+	after int // the number of entries to apply first
 	Restoration
 }
 
@@ -33,7 +33,7 @@ type Late struct {
 	Waiter Waiter
 }
 
-// Target does [Work]: an [Applier], or a wrapper around one.
+// Target executes [Work]. It is an [Applier], or a wrapper around one.
 type Target interface {
 	Lead(term raft.Term, cause error) error             // see [Applier.Lead]
 	KeepResults(on bool)                                // see [Applier.KeepResults]
@@ -61,7 +61,7 @@ func (w *Work) Add(more *Work) {
 	}
 }
 
-// Take returns all that is in the queue w, which continues with the memory of spare.
+// Take returns everything in the queue w, and leaves w empty, reusing the slices of spare.
 func (w *Work) Take(spare Work) Work {
 	all := *w
 	*w = Work{Entries: spare.Entries[:0], Waiters: spare.Waiters[:0], Late: spare.Late[:0],
@@ -69,8 +69,7 @@ func (w *Work) Take(spare Work) Work {
 	return all
 }
 
-// Do does the work that was taken from a queue. Faults are final, so the applier keeps them and
-// nobody needs to look here.
+// Do executes work that was taken from a queue. It ignores errors, because they are final and the applier retains them.
 func (w *Work) Do(t Target) {
 	_ = t.Lead(w.Leads, w.Cause)
 	if w.kept {

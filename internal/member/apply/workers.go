@@ -6,31 +6,32 @@ import (
 	"time"
 )
 
-// linger is how long a worker without work stays, at least. A new one has to grow its stack, which
-// takes longer than most commands do.
+// linger is the minimum time for which an idle worker is kept. A new goroutine has to grow its stack, which takes
+// longer than most commands.
 const linger = 100 * time.Millisecond
 
-// Workers are the goroutines that the runners of many groups share. Their number has no limit, so
-// that a stuck state machine holds up no other one. Yet a few are enough for thousands of quick
-// ones: a worker goes from one runner to the next, and workers are called one at a time.
+// Workers is a pool of goroutines that the runners of many groups share. Its size has no limit, so that a stuck state
+// machine blocks no other. Yet a few workers are enough for thousands of quick state machines, because a worker moves
+// from one runner to the next, and only one worker is woken at a time.
 //
-// Invariant: while a runner is in the queue, a worker is on its way there.
+// Invariant: while a runner is in the queue, some worker has been woken or started, and has not yet looked at the
+// queue.
 type Workers struct {
 	mu          sync.Mutex
 	first, last *Runner // the queue, linked by Runner.next
-	called      bool    // a worker is on its way
+	called      bool    // a worker has been woken or started, and has not yet called take
 	closed      bool
 
-	idle    []chan struct{} // one for each waiting worker, which ends when it is closed; oldest first
-	surplus int             // how many of them have waited since the timer was set
-	timer   *time.Timer     // calls dismiss; nil: not set
+	idle    []chan struct{} // the wake channels of the idle workers, oldest first; closing one ends its worker
+	surplus int             // how many workers have been idle since the timer was set
+	timer   *time.Timer     // calls dismiss; nil if it is not running
 }
 
-// NewWorkers returns workers for the runners of one process. There is none until there is work.
+// NewWorkers returns a pool for the runners of one process. It starts no goroutine until there is work.
 func NewWorkers() *Workers { return &Workers{} }
 
-// Start is like [Start], but the runner has a goroutine only while it has work. Each call of the
-// state machine happens before the next one.
+// Start is like the function [Start], but the runner has a goroutine only while it has work. Each call of the state
+// machine happens before the next one, in the sense of the Go memory model.
 func (w *Workers) Start(a *Applier, report func(), failed func(error)) *Runner {
 	r := newRunner(a, report, failed)
 	r.workers = w
@@ -58,7 +59,7 @@ func (w *Workers) add(r *Runner) {
 	w.call()
 }
 
-// call restores the invariant. The caller holds the lock.
+// call wakes or starts a worker, if the invariant of Workers requires that. The caller holds the lock.
 func (w *Workers) call() {
 	if w.called || w.first == nil {
 		return
@@ -73,7 +74,8 @@ func (w *Workers) call() {
 	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
 }
 
-// work is a worker. Nothing counts on it while it runs user code, which may end the goroutine.
+// work is a worker's goroutine. The pool does not rely on a worker while it runs user code, which may end the
+// goroutine.
 func (w *Workers) work() {
 	wake := make(chan struct{}, 1)
 	for called := true; called; _, called = <-wake {
@@ -83,7 +85,7 @@ func (w *Workers) work() {
 	}
 }
 
-// take returns the next runner, or nil if the worker has to wait for its channel.
+// take returns the next runner, or nil if the worker must wait on its wake channel.
 func (w *Workers) take(wake chan struct{}, called bool) *Runner {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -112,7 +114,7 @@ func (w *Workers) setTimer() {
 	}
 }
 
-// dismiss ends the workers that are not needed.
+// dismiss ends the workers that have been idle for at least linger, or all idle workers after Close.
 func (w *Workers) dismiss() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
