@@ -1,5 +1,5 @@
-// Package membertest runs a [member.Member] for simulations with plain disks and state machines.
-// They give it one input at a time, and carry out its outputs themselves:
+// Package membertest runs a [member.Member] for simulations with trivial disks and state machines. The simulation
+// passes in one input at a time, and executes the outputs itself:
 //
 //	m.Receive(now, msg)
 //	for m.Take(now, &o) {
@@ -20,17 +20,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is a member with its inputs. It refers to nothing else, so a deep copy is a member, too.
+// Member is a member with its inputs. It refers to nothing else, so a deep copy of it is an independent member.
 type Member struct {
 	*member.Member[*command]
 
 	in       inputs
 	levels   member.Levels
-	requests uint64 // changes and transfers so far
+	requests uint64 // the number of admin requests so far
 
-	applied bool          // the member has yet to learn of progress of the state machine
-	turning bool          // it has had an input since the end of its last turn
-	endedAt time.Duration // of that turn
+	applied bool          // the state machine has made progress that was not yet fed to the member
+	turning bool          // a turn is in progress: there was input since the last turn ended
+	endedAt time.Duration // when the last turn ended
 }
 
 type inputs = member.Inputs[*command]
@@ -49,8 +49,8 @@ func Start(
 	return &Member{Member: m, levels: member.Levels{Room: member.UnlimitedRoom}, turning: true}, nil
 }
 
-// feed gives the member all inputs. Its wall clock shows the monotonic time, which the core takes
-// for a clock that was never set.
+// feed passes all inputs to the member. The wall clock is set to the monotonic time, which the core treats as a clock
+// that was never set.
 func (m *Member) feed(now time.Duration) {
 	m.Awaits.All()
 	m.applied, m.turning = false, true
@@ -58,9 +58,8 @@ func (m *Member) feed(now time.Duration) {
 	invariant.Check(err == nil, "a plain disk can be read")
 }
 
-// Take fills o with the next output, and reports whether there is one. It also checks what a
-// member claims at the end of a turn: that no work is left, and that the news which it does not
-// await changes nothing.
+// Take fills o with the next output, and reports whether there is one. It also checks two invariants at the end of a
+// turn: that no work is left, and that progress which would not wake the member ([member.Awaits]) causes no output.
 func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	if m.turning {
 		if m.Dispatch(now, o) {
@@ -78,7 +77,7 @@ func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
 	deadline := m.Deadline()
 	m.feed(now)
-	if awaited || now > m.endedAt || now >= deadline { // time may have brought other work
+	if awaited || now > m.endedAt || now >= deadline { // the passing of time may have caused other work
 		return m.Take(now, o)
 	}
 	m.expectNothing(now, deadline, o, "news that is not awaited changes nothing")
@@ -174,14 +173,14 @@ func (m *Member) ask(now time.Duration, r member.AdminRequest) (id uint64) {
 	return r.ID
 }
 
-// Withdraw gives up a change.
+// Withdraw abandons a membership change.
 func (m *Member) Withdraw(now time.Duration, id uint64, cause error) {
 	r := member.AdminRequest{ID: id}
 	m.in.Admin = append(m.in.Admin, member.AdminInput{Request: r, Withdrawn: cause})
 	m.feed(now)
 }
 
-// ResetPeers is [core.Core.ResetPeers].
+// ResetPeers forces a new configuration. See [core.Core.ResetPeers].
 func (m *Member) ResetPeers(now time.Duration, voters []raft.Peer) (refusal error) {
 	done := func(_ raft.Outcome, err error) { refusal = err }
 	m.in.Resets = append(m.in.Resets, member.Reset{Voters: voters, Done: done})
@@ -189,25 +188,25 @@ func (m *Member) ResetPeers(now time.Duration, voters []raft.Peer) (refusal erro
 	return refusal
 }
 
-// Tune changes the timeouts, and what is kept of the log.
+// Tune changes the timeouts, and the retention of the log.
 func (m *Member) Tune(now time.Duration, t member.Tuning) {
 	m.in.Tune = &t
 	m.feed(now)
 }
 
-// SetHints is [core.Core.SetHints].
+// SetHints replaces the address hints. See [core.Core.SetHints].
 func (m *Member) SetHints(now time.Duration, hints []raft.Peer) {
 	m.in.Hints = &hints
 	m.feed(now)
 }
 
-// VerifyAfter is [core.Core.VerifyAfter].
+// VerifyAfter requests a state comparison after index i. See [core.Core.VerifyAfter].
 func (m *Member) VerifyAfter(now time.Duration, i raft.Index) {
 	m.levels.Verifying.After = i
 	m.feed(now)
 }
 
-// Digested is [core.Core.Digested].
+// Digested reports the digest of the member's state. See [core.Core.Digested].
 func (m *Member) Digested(now time.Duration, d message.Digest) {
 	m.levels.Verifying.Digest = d
 	m.feed(now)

@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// nobody is the member's host, and the caller of all its calls. It has nothing to do, because the
-// simulation finds the same in the outputs.
+// nobody is a no-op implementation of the member's host and of its callers. The simulation gets the same information
+// from the outputs.
 type nobody struct{}
 
 func (nobody) Write(logmanager.Write)           {}
@@ -41,7 +41,7 @@ type command struct {
 
 func (c *command) Proposal(time.Duration) (core.Proposal, bool) { return c.proposal, true }
 
-// installed is a snapshot that nobody reads.
+// installed is a stub of a snapshot reader, which has only metadata.
 type installed struct {
 	snapshot.Reader
 	meta raft.SnapshotMeta
