@@ -2,13 +2,13 @@
 // and calls take and return their types. The package does the rest: encoding, locking, snapshots,
 // digests, checking backups, the version gate, and retries that are applied once.
 //
-//	type Queue struct{ Jobs []Job }
+//	type Queue struct{ Jobs typed.Map[uint64, Job] }
 //
 //	func (q *Queue) Enqueue(e raft.Entry, payload string) (Job, error) { ... }
 //	func (q *Queue) List(f Filter) ([]Job, error)                      { ... }
 //
 //	var (
-//		app     = typed.New[Queue]()
+//		app     = typed.New[Queue](typed.Atomic()) // a command that fails changes nothing
 //		enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)
@@ -32,7 +32,8 @@
 // and [Query] panic for a type that would not survive, such as one with an unexported field or an
 // interface, and say what to do.
 //
-// Keep a large collection in a [Map]: it is ordered, and its snapshots don't hold up commands.
+// Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't hold up
+// commands.
 //
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
 // not stored, and [Rebuild] can derive it. Tags for JSON have no effect.

@@ -12,11 +12,11 @@ type Files struct{ ByPath typed.Map[string, File] }
 
 type File struct{ Writes int }
 
-func (f *Files) Write(_ raft.Entry, path string) (File, error) {
-	file, _ := f.ByPath.Get(path) // a copy
-	file.Writes++
-	f.ByPath.Set(path, file)
-	return file, nil
+func (f *Files) Write(_ raft.Entry, path string) (struct{}, error) {
+	return struct{}{}, f.ByPath.Update(path, func(file *File) error {
+		file.Writes++
+		return nil
+	})
 }
 
 func (f *Files) List(prefix string) (paths []string, _ error) {

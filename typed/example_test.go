@@ -18,7 +18,7 @@ import (
 // readme:begin
 
 // Bank is the replicated state.
-type Bank struct{ Balances map[string]int }
+type Bank struct{ Balances typed.Map[string, int] }
 
 type Payment struct {
 	From, To string
@@ -29,19 +29,29 @@ var ErrFunds = errors.New("insufficient funds")
 
 // Pay is a command. It returns what the payer has left.
 func (b *Bank) Pay(_ raft.Entry, p Payment) (int, error) {
-	if p.From != "mint" && b.Balances[p.From] < p.Amount {
-		return 0, fmt.Errorf("%s: %w", p.From, ErrFunds)
+	if err := errors.Join(b.book(p.To, p.Amount), b.book(p.From, -p.Amount)); err != nil {
+		return 0, err // neither booking remains
 	}
-	b.Balances[p.From] -= p.Amount
-	b.Balances[p.To] += p.Amount
-	return b.Balances[p.From], nil
+	return b.Balance(p.From)
+}
+
+func (b *Bank) book(name string, amount int) error {
+	return b.Balances.Update(name, func(balance *int) error {
+		if *balance += amount; *balance < 0 && name != "mint" {
+			return fmt.Errorf("%s: %w", name, ErrFunds)
+		}
+		return nil
+	})
 }
 
 // Balance is a query.
-func (b *Bank) Balance(name string) (int, error) { return b.Balances[name], nil }
+func (b *Bank) Balance(name string) (int, error) {
+	balance, _ := b.Balances.Get(name)
+	return balance, nil
+}
 
 var (
-	bank    = typed.New[Bank]()
+	bank    = typed.New[Bank](typed.Atomic())
 	pay     = typed.Command(bank, "pay", (*Bank).Pay, typed.Errors(ErrFunds))
 	balance = typed.Query(bank, "balance", (*Bank).Balance)
 )

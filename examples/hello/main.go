@@ -18,17 +18,24 @@ import (
 )
 
 // Visits is the replicated state. Its methods are the commands and queries.
-type Visits struct{ ByPage map[string]int }
+type Visits struct{ ByPage typed.Map[string, int] }
 
-func (v *Visits) Add(_ raft.Entry, page string) (int, error) {
-	v.ByPage[page]++
-	return v.ByPage[page], nil
+func (v *Visits) Add(_ raft.Entry, page string) (total int, err error) {
+	err = v.ByPage.Update(page, func(n *int) error {
+		*n++
+		total = *n
+		return nil
+	})
+	return total, err
 }
 
-func (v *Visits) Count(page string) (int, error) { return v.ByPage[page], nil }
+func (v *Visits) Count(page string) (int, error) {
+	total, _ := v.ByPage.Get(page)
+	return total, nil
+}
 
 var (
-	app   = typed.New[Visits]()
+	app   = typed.New[Visits](typed.Atomic()) // a command that fails changes nothing
 	add   = typed.Command(app, "add", (*Visits).Add)
 	count = typed.Query(app, "count", (*Visits).Count)
 )

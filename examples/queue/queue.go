@@ -13,7 +13,7 @@ import (
 // Queue is the replicated state. Every member has a copy.
 type Queue struct {
 	LastID uint64
-	Jobs   []Job // the oldest first
+	Jobs   []Job `codec:",small"` // the oldest first
 }
 
 // Job is one piece of work.
@@ -27,7 +27,7 @@ var (
 	errEmpty = service.Error(http.StatusNotFound, "no job is waiting")
 	errNoJob = service.Error(http.StatusNotFound, "there is no such job")
 
-	app     = typed.New[Queue](typed.Errors(errEmpty, errNoJob))
+	app     = typed.New[Queue](typed.Atomic(), typed.Errors(errEmpty, errNoJob))
 	enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 	claim   = typed.Command(app, "claim", (*Queue).Claim)
 	ack     = typed.Command(app, "ack", (*Queue).Ack)

@@ -8,9 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trier is bridge.Trier, which documents the methods.
+// Trier is bridge.Trier, a state machine that runs each command on trial before the command is proposed.
 type Trier interface {
+	// NeedsTrial reports whether cmd must be passed to Try.
 	NeedsTrial(cmd []byte) bool
+	// Try returns the command to propose, or why nothing may be proposed.
 	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
