@@ -39,14 +39,26 @@ type keyRange struct{ First, Count, Bytes int }
 
 var errNoKey = service.Error(http.StatusNotFound, "there is no such key")
 
-var (
+// kvProgram is the application of that service, with its commands and queries.
+type kvProgram struct {
+	app     *typed.App[kv]
+	put     *typed.CommandOf[pair, raft.Index]
+	fill    *typed.CommandOf[keyRange, int]
+	get     *typed.QueryOf[string, []byte]
+	applied *typed.QueryOf[struct{}, digest]
+}
+
+func newKVProgram(opts ...typed.Option) kvProgram {
 	// By default a group remembers too few idempotency keys for this rate of writes.
-	kvApp     = typed.New[kv](typed.KeyLimits(time.Minute, 1<<22, 0))
-	kvPut     = typed.Command(kvApp, "put", (*kv).put)
-	kvFill    = typed.Command(kvApp, "fill", (*kv).fill)
-	kvGet     = typed.Query(kvApp, "get", (*kv).get, typed.Errors(errNoKey))
-	kvApplied = typed.Query(kvApp, "applied", (*kv).applied)
-)
+	app := typed.New[kv](append(opts, typed.KeyLimits(time.Minute, 1<<22, 0))...)
+	return kvProgram{
+		app:     app,
+		put:     typed.Command(app, "put", (*kv).put),
+		fill:    typed.Command(app, "fill", (*kv).fill),
+		get:     typed.Query(app, "get", (*kv).get, typed.Errors(errNoKey)),
+		applied: typed.Query(app, "applied", (*kv).applied),
+	}
+}
 
 func (s *kv) put(e raft.Entry, p pair) (raft.Index, error) {
 	s.Values.Set(p.Key, p.Value)
@@ -73,17 +85,17 @@ func (s *kv) get(key string) ([]byte, error) {
 
 func (s *kv) applied(struct{}) (digest, error) { return s.Applied, nil }
 
-func kvRoutes(n *node.Node, mux *http.ServeMux) {
+func (p kvProgram) routes(n *node.Node, mux *http.ServeMux) {
 	mux.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
 		var at raft.Index
 		value, err := io.ReadAll(r.Body)
 		if err == nil {
-			at, err = kvPut.Do(r.Context(), n, pair{r.PathValue("key"), value}, service.Key(r, ""))
+			at, err = p.put.Do(r.Context(), n, pair{r.PathValue("key"), value}, service.Key(r, ""))
 		}
 		service.Reply(w, at, err)
 	})
 	mux.HandleFunc("GET /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
-		value, err := kvGet.Do(r.Context(), n, r.PathValue("key"))
+		value, err := p.get.Do(r.Context(), n, r.PathValue("key"))
 		service.Reply(w, value, err)
 	})
 }
@@ -91,13 +103,18 @@ func kvRoutes(n *node.Node, mux *http.ServeMux) {
 // kvServer is a member of that service. Its clients are in another process.
 type kvServer struct {
 	server
-	node   atomic.Pointer[node.Node] // nil until it serves
-	cancel context.CancelFunc
-	ended  chan error
+	program kvProgram
+	node    atomic.Pointer[node.Node] // nil until it serves
+	cancel  context.CancelFunc
+	ended   chan error
 }
 
 func newKVServer(o memberOptions) (system, error) {
-	return &kvServer{server: server{addr: o.addr}}, nil
+	var opts []typed.Option
+	if o.system == nameServiceAtomic {
+		opts = append(opts, typed.Atomic())
+	}
+	return &kvServer{server: server{addr: o.addr}, program: newKVProgram(opts...)}, nil
 }
 
 func (s *kvServer) start(peers []peer) error {
@@ -122,8 +139,8 @@ func (s *kvServer) start(peers []peer) error {
 	ctx, s.cancel = context.WithCancel(context.Background())
 	s.ended = make(chan error, 1)
 	go func() {
-		s.ended <- service.Run(ctx, config, kvApp, func(n *node.Node, mux *http.ServeMux) {
-			kvRoutes(n, mux)
+		s.ended <- service.Run(ctx, config, s.program.app, func(n *node.Node, mux *http.ServeMux) {
+			s.program.routes(n, mux)
 			s.node.Store(n)
 		})
 	}()
@@ -146,7 +163,7 @@ func (s *kvServer) syncs() uint64 {
 func (s *kvServer) digest() digest {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	d, _ := kvApplied.Do(ctx, s.node.Load(), struct{}{}, node.Mode(node.Stale))
+	d, _ := s.program.applied.Do(ctx, s.node.Load(), struct{}{}, node.Mode(node.Stale))
 	return d
 }
 
@@ -175,7 +192,7 @@ func (s *kvServer) do(r request) (a answer, err error) {
 	case opFill:
 		const atOnce = 5000 // few enough that the member stays responsive
 		for first := 0; first < r.Count && err == nil; first += atOnce {
-			_, err = kvFill.Do(ctx, n, keyRange{first, min(atOnce, r.Count-first), r.Cell.Bytes})
+			_, err = s.program.fill.Do(ctx, n, keyRange{first, min(atOnce, r.Count-first), r.Cell.Bytes})
 		}
 	case opVerify:
 		var v raft.Verification

@@ -38,7 +38,7 @@ func startMember(system, id string, o options, more ...string) (*process, error)
 		args = append(args, "-etcd", o.etcd)
 	}
 	_, ours := wires[system]
-	ours = ours || system == nameService || system == nameServiceH2
+	ours = ours || isService(system)
 	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
 	if ours && o.cpuProfile != "" {
 		args = append(args, "-cpuprofile", o.cpuProfile+suffix)

@@ -11,7 +11,12 @@ import (
 const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 
 // serverSystems have their clients in a process of their own.
-var serverSystems = []string{nameService, nameServiceH2, nameEtcdServer}
+var serverSystems = []string{nameService, nameServiceH2, nameServiceAtomic, nameEtcdServer}
+
+// isService reports whether a system is the typed service of kv.go.
+func isService(system string) bool {
+	return system != nameEtcdServer && slices.Contains(serverSystems, system)
+}
 
 // startClients starts the process with the clients, once all three servers answer them.
 func (c *cluster) startClients(o options) (err error) {

@@ -43,10 +43,11 @@ const (
 	nameEtcd        = "etcd"
 	nameDragonboat  = "dragonboat"
 
-	nameService    = "service"    // a typed service, through HTTP/1.1
-	nameServiceH2  = "service-h2" // the same through HTTP/2
-	nameEtcdServer = "etcd-server"
-	nameBulk       = "bulk" // of the command install
+	nameService       = "service"        // a typed service, through HTTP/1.1
+	nameServiceH2     = "service-h2"     // the same through HTTP/2
+	nameServiceAtomic = "service-atomic" // the service with typed.Atomic, through HTTP/1.1
+	nameEtcdServer    = "etcd-server"
+	nameBulk          = "bulk" // of the command install
 )
 
 // ideals are the systems that others are compared with.
@@ -82,7 +83,7 @@ func (o memberOptions) newSystem() (system, error) {
 		return newSharded(o)
 	case o.id == clientsID:
 		return &clients{system: o.system}, nil
-	case o.system == nameService, o.system == nameServiceH2:
+	case isService(o.system):
 		return newKVServer(o)
 	case o.system == nameEtcdServer:
 		return &etcdServer{server: server{addr: o.addr}, program: o.etcd}, nil
