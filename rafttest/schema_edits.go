@@ -12,7 +12,7 @@ import (
 type role int
 
 const (
-	setting role = iota // the version, the codec, or who saves the state
+	setting role = iota // the version, the codec, who saves the state, or the option typed.Atomic
 	inState
 	isCommand
 	inArgument // of a command
@@ -127,6 +127,9 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
+	case setting: // the other settings are always there
+		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
+			"before an error, and a panic would stop every member. Keep the option.")
 	case isCommand:
 		c.refuse("%s is gone. A member that replays it stops. Keep it under this name, and stop calling "+
 			"it; delete it when every member has a later snapshot.", path)
@@ -212,6 +215,9 @@ const gated = "until all members run this release. After that there is no rollba
 
 func (c *comparison) added(path string) {
 	switch roleOf(path) {
+	case setting:
+		c.allow("the option typed.Atomic is new. Failed commands are rolled back only once all members run this " +
+			"release, so don't rely on that before the next one.")
 	case isCommand:
 		c.allow("%s is new. It is refused %s.", path, gated)
 	case inArgument:

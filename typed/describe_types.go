@@ -20,6 +20,9 @@ func (m *machine) TypedSchema() map[string]string {
 	if l.values["snapshots"] = "typed"; app.state.savesItself {
 		l.values["snapshots"] = "own"
 	}
+	if app.atomic { // the files of other applications stay as they are
+		l.values["atomic"] = "yes"
+	}
 	l.addType("state", app.state.goType)
 	for _, f := range app.feeds {
 		l.addType("state."+strconv.Quote("the events of "+f.name), f.eventType)
