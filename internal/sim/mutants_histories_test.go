@@ -70,6 +70,10 @@ var caught = map[string]catch{
 	"a replica that is behind refuses a cursor":      {"cluster", "readers miss nothing", 1},
 	"a delivery that has failed counts as done":      {"cluster", "all is delivered", 1},
 	"a new leader leaves earlier events undelivered": {"cluster", "all is delivered", 1},
+
+	"a failed command is undone in the wrong order":      {"cluster", "failures change nothing", 1},
+	"a failed command is undone only on trial":           {"cluster", "failures change nothing", 1},
+	"a failed command is undone except for small fields": {"cluster", "failures change nothing", 1},
 }
 
 // aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
@@ -219,6 +223,13 @@ var historyMutants = []mutant{
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
 		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
 			"&receipt{Deliveries: map[string]Cursor{d.name: upTo.cursor()}}"}}},
+
+	{"a failed command is undone in the wrong order", "typed/internal/btree/journal.go", [][2]string{
+		{"for i := len(j.changes) - 1; i >= 0; i-- {", "for i := range j.changes {"}}},
+	{"a failed command is undone only on trial", "typed/machine.go", [][2]string{
+		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
+	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
+		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,

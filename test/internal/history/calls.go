@@ -36,6 +36,8 @@ const (
 	deletion  kind = "deletion"
 	backup    kind = "backup"
 	restoring kind = "restore"
+	// spoiling is a write that fails halfway.
+	spoiling kind = "failing write"
 	// recovery lasts while a group has lost its majority, and again while that runs after all.
 	recovery kind = "recovery"
 )

@@ -74,7 +74,9 @@ func (j *judge) checkItems(r record, b *call) {
 	copied := slices.ContainsFunc(r.during(0, b.ended, restoring),
 		func(c *call) bool { return c.source.name != b.name })
 	for i, item := range b.items {
-		if w := j.writes[item]; slices.Contains(b.items[:i], item) || w.refused() ||
+		if w := j.writes[item]; w.kind == spoiling {
+			j.failf(failuresChangeNothing, "%v has the item %d of %v", b, item, w)
+		} else if slices.Contains(b.items[:i], item) || w.refused() ||
 			w.name != b.name && !copied {
 			j.failf(appliedOnce, "in %v, the item %d is there twice, was refused, or is another "+
 				"tenant's. It is from %v", b, item, w)

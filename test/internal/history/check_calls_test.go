@@ -47,11 +47,12 @@ func TestJudge(t *testing.T) {
 		"a stale read is behind": {[]call{wrote(1), wrote(1, 2), stale(1)}, ""},
 		"a stale read has forked": {
 			[]call{wrote(1), failed(write, 3, open), wrote(1, 2), stale(1, 3)}, nothingIsLost},
-		"a recovery loses a write": {[]call{wrote(1), wrote(1, 2), {kind: recovery}, found(1)}, ""},
-		"a creation hides data":    {[]call{wrote(1), created, found()}, nothingIsLost},
-		"an open write arrives":    {[]call{failed(write, 1, open), found(), found(1)}, ""},
-		"a refused write arrives":  {[]call{failed(write, 1, refusal), found(1)}, appliedOnce},
-		"a write arrives twice":    {[]call{wrote(1), found(1, 1)}, appliedOnce},
+		"a recovery loses a write":  {[]call{wrote(1), wrote(1, 2), {kind: recovery}, found(1)}, ""},
+		"a creation hides data":     {[]call{wrote(1), created, found()}, nothingIsLost},
+		"an open write arrives":     {[]call{failed(write, 1, open), found(), found(1)}, ""},
+		"a refused write arrives":   {[]call{failed(write, 1, refusal), found(1)}, appliedOnce},
+		"a write arrives twice":     {[]call{wrote(1), found(1, 1)}, appliedOnce},
+		"a failure leaves its item": {[]call{failed(spoiling, 1, open), found(1)}, failuresChangeNothing},
 
 		"a new group is denied":       {[]call{created, denied}, noIsTrue},
 		"a deleted group is denied":   {[]call{created, deleted, denied}, ""},

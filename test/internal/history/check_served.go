@@ -53,6 +53,7 @@ func (r *run) checkEnd() {
 	for _, name := range served {
 		r.checkAlarmsHaveRung(name)
 		r.checkFeedEnds(name)
+		r.checkNothingIsSpoiled(name, machines)
 		for _, m := range machines {
 			var c *call
 			caughtUp := func() bool {

@@ -37,6 +37,7 @@ type processes struct {
 	network *transport.Network
 	dir     string
 	leases  bool
+	atomic  bool     // the application has the option typed.Atomic
 	repeats bool     // the network delivers some requests twice
 	running sync.Map // *process, by id
 	trap
@@ -51,7 +52,7 @@ type process struct {
 
 func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
 	s := &processes{t: t, program: p, network: transport.NewNetwork(seed), dir: t.TempDir(),
-		leases: seed%3 == 1, repeats: seed%4 == 2}
+		leases: seed%3 == 1, repeats: seed%4 == 2, atomic: seed%5 != 0}
 	t.Cleanup(func() {
 		for id := range s.running.Range {
 			s.Halt(id.(raft.PeerID), false)
@@ -61,7 +62,7 @@ func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
 }
 
 func (s *processes) Traits() history.Traits {
-	return history.Traits{Directed: true, Voters: 3}
+	return history.Traits{Directed: true, Atomic: s.atomic, Voters: 3}
 }
 
 func (s *processes) Network() *transport.Network { return s.network }
@@ -82,7 +83,7 @@ func (s *processes) lookup(context.Context, string) (hosts []string, _ error) {
 func (s *processes) path(id raft.PeerID) string { return filepath.Join(s.dir, string(id)) }
 
 func (s *processes) Boot(m history.Machine) error {
-	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), newRelease(m.Version, s.program)
+	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), newRelease(m.Version, s.atomic, s.program)
 	if s.repeats {
 		link = &repeating{Transport: link}
 	}
@@ -127,14 +128,23 @@ type release struct {
 	list *typed.QueryOf[struct{}, []int]
 	tail *typed.QueryOf[struct{}, history.Tail]
 	feed *typed.FeedOf[history.Event]
+
+	spoil *typed.CommandOf[history.Spoiler, struct{}]
+	audit *typed.QueryOf[struct{}, history.Audit]
 }
 
-func newRelease(version uint32, p history.Program) *release {
+func newRelease(version uint32, atomic bool, p history.Program) *release {
 	type (
 		ledger = history.Ledger
 		event  = history.Event
 	)
-	r := &release{app: typed.New[ledger](typed.Since(version))}
+	opts := []typed.Option{typed.Since(version)}
+	if atomic {
+		opts = append(opts, typed.Atomic())
+	}
+	r := &release{app: typed.New[ledger](opts...)}
+	r.spoil = typed.Command(r.app, "spoil", (*ledger).Spoil)
+	r.audit = typed.Query(r.app, "audit", (*ledger).Audit)
 	r.list = typed.Query(r.app, "list",
 		func(l *ledger, _ struct{}) ([]int, error) { return l.Items, nil })
 	r.tail = typed.Query(r.app, "tail", (*ledger).Tail)

@@ -12,10 +12,11 @@ import (
 // Ledger is the state of a group of a [Directed] system. Some items set an alarm, and each item and
 // each alarm is an event of a feed. It trusts that Ring is called only when that is due.
 type Ledger struct {
-	Items   []int
-	Pending []Event // the items whose alarms have yet to ring, the earliest first
-	Rung    []int
-	Last    [2]Event // of each key
+	Items   []int               `codec:",small"`
+	Pending []Event             `codec:",small"` // the items whose alarms have yet to ring, the earliest first
+	Rung    []int               `codec:",small"`
+	Sums    typed.Map[int, int] // of the items, by their remainder; see check_atomic.go
+	Last    [2]Event            // of each key
 	Events  typed.Log[Event]
 }
 
@@ -58,6 +59,8 @@ func delayOf(item int) time.Duration {
 // Add is the command of the clients.
 func (l *Ledger) Add(e raft.Entry, item int) ([]int, error) {
 	l.Items = append(l.Items, item)
+	sum, _ := l.Sums.Get(item % buckets)
+	l.Sums.Set(item%buckets, sum+item)
 	event := Event{Item: item}
 	if delay := delayOf(item); delay > 0 {
 		event.Due = e.Time.Add(delay)

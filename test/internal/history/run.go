@@ -140,6 +140,9 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 	for i := uint64(0); r.Directed && i < readers; i++ {
 		r.spawn(func() { r.keepReading(writing, newDice(seed, 2<<32+i)) })
 	}
+	if r.Atomic {
+		r.spawn(func() { r.keepSpoiling(writing, newDice(seed, 3<<32)) })
+	}
 	for i, o := range list {
 		if len(r.Failures) > 0 {
 			break

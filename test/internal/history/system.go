@@ -56,7 +56,9 @@ type Traits struct {
 	Unattended bool
 	// Directed: the system is a [Directed] one.
 	Directed bool
-	Voters   int // that each group should have
+	// Atomic: the system is an [Atomic] one, and has that option in this history.
+	Atomic bool
+	Voters int // that each group should have
 }
 
 // Program is the application on the machines. A system must run it, so that the checkers see what

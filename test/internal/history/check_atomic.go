@@ -1,0 +1,131 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Failures change nothing. In an [Atomic] system, a command that fails halfway leaves no trace on any replica, and
+// neither does a trial. Its caller gets its error, and a command that would panic never enters a log.
+const failuresChangeNothing = "failures change nothing"
+
+// Atomic is a [Directed] system whose application has the option typed.Atomic, if its [Traits] say so.
+type Atomic interface {
+	// Spoil calls [Ledger.Spoil] for the group with a name. With a key, the system may send it again.
+	Spoil(ctx context.Context, via raft.PeerID, name raft.GroupID, s Spoiler, key bool) error
+	// Audit calls [Ledger.Audit] for the group with a name.
+	Audit(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) (Audit, error)
+}
+
+// Spoiler is the argument of a command that changes every field of a ledger, and then fails.
+type Spoiler struct {
+	Item   int
+	Panics bool
+}
+
+// ErrSpoiled is the error of that command.
+var ErrSpoiled = errors.New("the command has failed halfway")
+
+// buckets is the number of keys of Ledger.Sums.
+const buckets = 4
+
+// Spoil adds an item, damages what was there before, and then returns an error or panics.
+func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
+	if len(l.Items) > 0 {
+		l.Items[0] = s.Item
+	}
+	_, _ = l.Add(e, s.Item) // it has no errors
+	l.Sums.Delete(s.Item % buckets)
+	l.Sums.Set((s.Item+1)%buckets, -s.Item)
+	l.Sums.Set(buckets+s.Item, s.Item)
+	if s.Panics {
+		panic(ErrSpoiled)
+	}
+	return struct{}{}, ErrSpoiled
+}
+
+// Audit is the fields of a ledger that must agree with each other.
+type Audit struct {
+	Items  []int
+	Sums   map[int]int
+	Rung   int
+	Events int
+}
+
+// Audit is a query.
+func (l *Ledger) Audit(struct{}) (Audit, error) {
+	return Audit{l.Items, maps.Collect(l.Sums.All()), len(l.Rung), latest(l.Last).Number}, nil
+}
+
+// keepSpoiling is a client whose commands all fail. It is slow enough to let groups fall asleep.
+func (r *run) keepSpoiling(ctx context.Context, d dice) {
+	for ; ctx.Err() == nil; r.pause(d.upTo(4 * time.Second)) {
+		name, m, auditor := pick(d, names), r.anywhere(d), r.anywhere(d)
+		if r.target != nil && d.oneIn(3) {
+			name = r.target.alias
+		}
+		panics, key, mode := d.oneIn(2), d.oneIn(3), pick(d, []node.ReadMode{node.ReadIndex, node.Stale})
+		if m != nil {
+			r.spawn(func() {
+				r.spoil(name, m, panics, key)
+				r.audit(name, auditor, mode)
+			})
+		}
+	}
+}
+
+func (r *run) spoil(name raft.GroupID, m *machine, panics, key bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	defer cancel()
+	// The call is in no record, because it may change no answer. Its item is known, so that it is recognized anywhere.
+	c := &call{kind: spoiling, name: name, via: m.ID, began: r.now(), ended: never, item: len(r.judge.writes) + 1}
+	r.judge.writes[c.item] = c
+	var err error
+	r.unlocked(func() { err = r.system.(Atomic).Spoil(ctx, m.ID, name, Spoiler{c.item, panics}, key) })
+	c.ended, c.err = r.now(), err
+	switch {
+	case err == nil:
+		r.failf(failuresChangeNothing, "%v has not failed", c)
+	case panics && raft.OutcomeOf(err) == raft.Committed:
+		r.failf(failuresChangeNothing, "%v would panic, and is in the log", c)
+	case errors.Is(err, typed.ErrRefused):
+		r.Counts["commands that failed halfway"]++
+	case panics && strings.Contains(err.Error(), ErrSpoiled.Error()):
+		r.Counts["commands that would panic"]++
+	}
+}
+
+func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
+	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	defer cancel()
+	var a Audit
+	var err error
+	if r.unlocked(func() { a, err = r.system.(Atomic).Audit(ctx, m.ID, name, mode) }); err != nil {
+		return
+	}
+	r.Counts["audits"]++
+	sums := map[int]int{}
+	for _, item := range a.Items {
+		sums[item%buckets] += item
+	}
+	if slices.ContainsFunc(a.Items, r.judge.isSpoiled) || !maps.Equal(a.Sums, sums) || a.Events != len(a.Items)+a.Rung {
+		r.failf(failuresChangeNothing, "via %s, %s has the traces of a failed command or of a trial: %+v", m.ID, name, a)
+	}
+}
+
+// checkNothingIsSpoiled is for the end. A stale read goes to the machine's own replica, if it has one.
+func (r *run) checkNothingIsSpoiled(name raft.GroupID, machines []*machine) {
+	for _, m := range machines {
+		r.audit(name, m, node.Stale)
+	}
+}
+
+func (j *judge) isSpoiled(item int) bool { return j.writes[item].kind == spoiling }
