@@ -22,8 +22,8 @@ func (c *Cluster) memberAt(addr string) *member {
 	return nil
 }
 
-// resolve returns the machine at the address that the member has for a message. It returns nil if
-// the address is not known, or if nobody listens there: then a message is lost.
+// resolve returns the machine at the address that the member has for msg's receiver. It returns nil, and the message
+// is lost, if the address is unknown or nobody listens there.
 func (m *member) resolve(msg *raft.Message) *member {
 	if addr, ok := shard.Destination(msg, m.machine); ok {
 		if to := m.c.memberAt(addr); to != nil {
@@ -34,11 +34,12 @@ func (m *member) resolve(msg *raft.Message) *member {
 	return nil
 }
 
-// peers returns all machines that follow the protocol, each with its address and its kind.
+// peers returns all machines that are not hostile, each with its address, and with the witness priority if it is a
+// witness.
 func (c *Cluster) peers() (list []raft.Peer) {
 	for _, m := range c.members {
 		if m.Hostile {
-			continue // nobody would add it
+			continue // no operator would add a hostile machine
 		}
 		list = append(list, raft.Peer{ID: m.ID, Addr: m.addr, Priority: swarm.Kind(m.Witness)})
 	}

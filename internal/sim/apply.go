@@ -11,13 +11,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// applyNext begins to apply all that is in the queue, unless the applier is busy.
+// applyNext starts to apply the queued work, unless the applier is busy.
 func (m *member) applyNext() {
 	if m.applying || m.hung || !m.up() {
 		return
 	}
 	a := checkedApplier{m.snapshots.Applier, m}
-	if m.applyQueue.Empty() { // the rest takes no time
+	if m.applyQueue.Empty() { // work without entries takes no virtual time
 		rest := m.applyQueue.Take(apply.Work{})
 		rest.Do(a)
 		return
@@ -50,7 +50,7 @@ func (m *member) wake() {
 	m.applyNext()
 }
 
-// checkedApplier shows the checkers what the applier does. It does nothing once the member is down.
+// checkedApplier passes the applier's calls to the checkers. It does nothing once the member is down.
 type checkedApplier struct {
 	*apply.Applier
 	m *member
@@ -86,13 +86,13 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	if err != nil && (m.crashIfPoweredOff(err) || m.failedToApply(err)) {
 		return
 	}
-	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the applier has recovered it
+	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the applier has recovered a checker's panic
 		m.c.check(false, broken.Invariant, "%s", broken.What)
 	}
 	m.c.check(err == nil, "I22 exactly-once apply", "m%d: %v", m.Index, err)
 	m.note("apply", uint64(batch[0].Index), uint64(len(batch)))
 	if m.Witness {
-		return // it passes over commands
+		return // a witness skips commands
 	}
 	m.staged(batch)
 	for i := range batch {
@@ -101,8 +101,8 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	}
 }
 
-// failedToApply stops the member if a batch could not be applied, or a backup not be staged,
-// because of an injected error. It reports whether it did.
+// failedToApply stops the member if err is an injected error from applying a batch or staging a backup. It reports
+// whether it did.
 func (m *member) failedToApply(err error) bool {
 	if !storage.Injected(err) {
 		return false
@@ -111,7 +111,7 @@ func (m *member) failedToApply(err error) bool {
 	return true
 }
 
-// staged has the state checked after a batch with chunks of a backup.
+// staged checks the state machine's state if the batch contains a chunk of a backup.
 func (m *member) staged(batch []raft.Entry) {
 	for i := range batch {
 		if batch[i].Kind == raft.EntryRestore {

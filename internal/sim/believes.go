@@ -10,14 +10,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assurance is when a member last learned that its group can do without unknown peers. The
-// simulator keeps that itself, so that it does not go by the code under test.
+// assurance records when a member last learned that its group does not need an unknown peer as leader. The simulator
+// tracks this itself, so that it does not depend on the code under test.
 type assurance struct {
-	ledAt      time.Duration                 // it started, led, or heard its leader or a follower
-	answeredAt map[raft.PeerID]time.Duration // of each voter's last answer; never ranged over
+	// ledAt is when the member last started, led, or heard from its leader or from a voter that has a leader.
+	ledAt time.Duration
+	// answeredAt is when each voter last sent its configuration. The map is never ranged over.
+	answeredAt map[raft.PeerID]time.Duration
 }
 
-// noteAssurance looks at a message that the member is about to get.
+// noteAssurance updates the member's assurance from a message that it is about to receive.
 func (m *member) noteAssurance(msg *raft.Message) {
 	switch b := msg.Body.(type) {
 	case *message.Heartbeat:
@@ -37,8 +39,8 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has been assured within the time of a check on an unknown
-// peer, which is four election timeouts by a clock that may be fast.
+// assured reports whether the member has recently learned that its group needs no unknown peer. The window is the
+// core's inquiry about unknown peers: four election timeouts, on a clock that may be fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||
@@ -49,18 +51,18 @@ func (m *member) assured() bool {
 		})
 }
 
-// acceptsUnknownPeers reports whether docs/internals/TRUST.md lists the member among those that
-// believe a non-member.
+// acceptsUnknownPeers reports whether, according to docs/internals/TRUST.md, the member may currently believe a
+// non-member.
 func (m *member) acceptsUnknownPeers() bool {
 	s := &m.Status
 	switch {
-	case !m.Configuration().Founded() || !s.Configuration.Founded(): // it never had a leader
+	case !m.Configuration().Founded() || !s.Configuration.Founded(): // the member never had a leader
 		return true
-	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID): // nobody to ask
+	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID): // the member has no other voter to ask
 		return true
 	case m.assured():
 		return false
 	}
 	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
-	return !m.c.strict() || noVote && !s.WasCurrent // it may replay old history
+	return !m.c.strict() || noVote && !s.WasCurrent // the member may be replaying old configurations
 }

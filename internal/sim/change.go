@@ -19,9 +19,12 @@ var errImpatient = errors.New("the caller has stopped waiting")
 type operator struct {
 	c    *Cluster
 	draw *swarm.Stream
-	aims *swarm.Stream  // for what only seeds with witnesses draw
-	last []message.Edit // the last edits that it asked for
-	from raft.Index     // the index of the configuration that they were meant for
+	// aims is a separate random stream for the draws that only seeds with witnesses make.
+	aims *swarm.Stream
+	// last holds the edits that the operator requested last, and from is the index of the configuration that they
+	// were for.
+	last []message.Edit
+	from raft.Index
 }
 
 func (c *Cluster) startOperator() {
@@ -41,7 +44,7 @@ func (o *operator) next() {
 	})
 }
 
-// act asks a member for something. Mostly it is one that believes to lead.
+// act sends one random request, usually to a member that believes it is the leader.
 func (o *operator) act() {
 	c, w := o.c, &o.c.swarm.Membership
 	who, astray, transfer := o.draw.Unit(), o.draw.Chance(w.Astray), o.draw.Chance(w.Transfers)
@@ -99,8 +102,8 @@ func (o *operator) act() {
 	}
 }
 
-// survivesChange reports whether the group would survive the change now. It would not if a majority
-// of the new voters had lost their logs, and nobody knew yet.
+// survivesChange reports whether the group would survive the change now. It would not if a majority of the new voters
+// had lost their logs unnoticed.
 func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 	conf := m.machine.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)
@@ -108,19 +111,19 @@ func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 		!c.history.Excuse(checkers.LostMajority, !c.majorityKeepsDirectories(m, target.Voters, nil))
 }
 
-// transferTarget draws a target for a transfer of leadership; empty: the leader chooses.
+// transferTarget draws the target of a leadership transfer. An empty result lets the leader choose.
 func (c *Cluster) transferTarget(u float64) raft.PeerID {
 	if n := swarm.Scale(u, 2*len(c.members)); n < len(c.members) {
 		return c.members[n].ID
 	}
-	if l := c.leader(); l != nil && u < 0.8 { // one of its voters
+	if l := c.leader(); l != nil && u < 0.8 { // pick one of the leader's voters
 		voters := l.Status.Configuration.Voters
 		return voters[swarm.Scale((u-0.5)/0.3, len(voters))].ID
 	}
 	return ""
 }
 
-// askChange asks a member for a change. The caller stops waiting after a while; 0: never.
+// askChange asks a member for a membership change. The caller gives up after patience, unless that is 0.
 func (c *Cluster) askChange(
 	m *member, edits []message.Edit, ifIndex raft.Index, patience time.Duration,
 ) *checkers.Request {

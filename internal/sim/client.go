@@ -17,23 +17,30 @@ import (
 // op is an operation of a client at a member.
 type op struct {
 	checkers.Op
-	client *client // nil: a script or the liveness phase waits for it
+	// client is nil if a script or the liveness phase made the operation.
+	client *client
 	m      *member
-	chunk  *chunk // nil: not a chunk of a backup
-	visit  *visit // nil: not a command of a session
-	err    error  // why there is no answer
+	// chunk is set if the operation carries a chunk of a backup.
+	chunk *chunk
+	// command is set if the operation belongs to a session.
+	visit *visit
+	// err is why the operation failed.
+	err error
 
-	proposal core.Proposal // until the member takes it
+	// proposal is kept until the member takes it.
+	proposal core.Proposal
 }
 
 // client issues one call at a time: one proposal with a few writes, or a read.
 type client struct {
-	c       *Cluster
-	index   int
-	draw    *swarm.Stream
-	modes   *swarm.Stream
-	waiting int    // operations of the present call without an outcome
-	call    uint64 // the number of the present call
+	c     *Cluster
+	index int
+	draw  *swarm.Stream
+	modes *swarm.Stream
+	// waiting counts the operations of the current call that have no outcome yet.
+	waiting int
+	// call is the number of the current call.
+	call uint64
 }
 
 func newClient(c *Cluster, i int) *client {
@@ -126,10 +133,10 @@ func (c *Cluster) write(cl *client, m *member, key, size, burst int, flavour flo
 	return ops[0]
 }
 
-// commands is what scripts and the liveness phase write: n commands in one proposal.
+// commands describes one proposal of n commands of the given size, for scripts and the liveness phase.
 type commands struct{ n, bytes int }
 
-// writeTo has a member propose commands on behalf of nobody. It returns the first.
+// writeTo makes a member propose commands that belong to no client. It returns the first operation.
 func (c *Cluster) writeTo(m *member, x commands) *op { return c.write(nil, m, 0, x.bytes, x.n, 1) }
 
 // writeOne has a member propose a single small command.
@@ -252,7 +259,7 @@ func (o *op) settle(f checkers.Fate) {
 	}
 }
 
-// crashed ends an operation of a member that went down. Nobody knows what became of a write.
+// crashed ends an operation whose member went down. The outcome of a write is then unknown.
 func (o *op) crashed() {
 	if o.Write {
 		o.settle(checkers.Unknown)

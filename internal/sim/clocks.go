@@ -7,15 +7,20 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// clocks are what is special about the clocks of one machine. Both run at the same rate.
+// clocks holds the errors of one machine's monotonic clock and wall clock. Both run at the same rate.
 type clocks struct {
-	rate    float64
-	sleepAt time.Duration // since when it is suspended; 0: it is not
-	ahead   time.Duration // by how much the wall clock is ahead of the right time
-	shown   ceiling       // of all that the wall clock has shown
+	rate float64
+	// sleepAt is when the machine was suspended, or 0 while it runs.
+	sleepAt time.Duration
+	// ahead is how far the wall clock is ahead of the true time.
+	ahead time.Duration
+	// shown is an upper bound of all times that the wall clock has shown.
+	shown ceiling
 
-	disturbed bool          // the member's loop has not had a turn since a clock was disturbed
-	steadyAt  time.Duration // no clock is disturbed before
+	// disturbed is set if the member has had no turn since a clock was disturbed.
+	disturbed bool
+	// steadyAt is the earliest time for the next disturbance.
+	steadyAt time.Duration
 }
 
 // awake returns the time during which the machine was not suspended.
@@ -26,7 +31,7 @@ func (m *member) awake() time.Duration {
 	return m.c.now - m.Suspended
 }
 
-// endSuspension is for when the machine goes on, or loses power.
+// endSuspension is called when the machine resumes or loses power.
 func (m *member) endSuspension() {
 	if m.sleepAt != 0 {
 		m.Suspended += m.c.now - m.sleepAt
@@ -69,7 +74,7 @@ func (c *Cluster) setClockOf(e *episode) {
 	m.note("set clock", uint64(by))
 }
 
-// wrongBy maps u in [0, 1) to an error of a wall clock.
+// wrongBy maps u in [0, 1) to a wall clock error between a millisecond and five hours, in either direction.
 func wrongBy(u float64) time.Duration {
 	const least, most = float64(time.Millisecond), float64(5 * time.Hour)
 	if u < 0.5 {

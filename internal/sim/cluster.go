@@ -16,50 +16,65 @@ import (
 
 // Config says what to run.
 type Config struct {
-	Seed   uint64
-	Only   []swarm.Fault  // if not nil, no other faults happen
-	Log    func(string)   // if not nil, gets one line for each event
-	Script func(*Cluster) // replaces the two phases
-	Budget int            // a run with more events fails, because something never ends; 0: the default
-	Swarm  *swarm.Swarm   // if not nil, used instead of what the seed draws
-	User   *User          // if not nil, takes part
-	Finish func(*Cluster) // if not nil, called at the end
+	Seed uint64
+	// Only, if not nil, lists the only faults that may happen.
+	Only []swarm.Fault
+	// Log, if not nil, receives one line for each event.
+	Log func(string)
+	// Script, if not nil, runs instead of the usual phases.
+	Script func(*Cluster)
+	// Budget is the number of events at which a run fails as endless. 0 means eventBudget.
+	Budget int
+	// Swarm, if not nil, replaces the parameters that the seed draws.
+	Swarm *swarm.Swarm
+	// User, if not nil, adds a user's state machine and commands to the run.
+	User *User
+	// Finish, if not nil, is called at the end of the run.
+	Finish func(*Cluster)
 
-	OneGroup bool // the run ends before the phases that have other groups
+	// OneGroup skips the phases that involve other groups.
+	OneGroup bool
 
-	Protocol Protocol // if not nil, all messages pass through it
+	// Protocol, if not nil, translates all messages.
+	Protocol Protocol
 }
 
 // Cluster is one simulated cluster. Only one goroutine may use it. Clusters share nothing.
 type Cluster struct {
 	Config
 	*timeline
-	site     *site // the hosts on which it runs beside other groups; nil: each member has a machine
+	// site holds the hosts that this group shares with others. It is nil if each member has its own machine.
+	site     *site
 	swarm    swarm.Swarm
 	members  []*member
-	links    []*link // from*len(members)+to
+	links    []*link // indexed by from*len(members)+to
 	clients  []*client
-	ops      []*op // by serial - 1
+	ops      []*op // indexed by serial - 1
 	restores []*restore
 	history  *checkers.History
 	first    raft.Configuration
 	report   record.Report
-	firing   bool // faults may fire
-	serving  bool // clients run
+	firing   bool // faults may be injected
+	serving  bool // clients are running
 	ordinals map[uint32]uint32
-	only     map[swarm.Fault]bool // nil: all faults may happen
-	// forgetful is a member with an older copy of its directory; nil: there is none.
-	forgetful  *forgetful
-	away       *member                 // cut off until the faults end; nil: none
-	unhealthy  []*member               // those that keep their faults in the degraded phase
-	disputed   map[claim]time.Duration // since when each has been wrong
+	// only holds the faults in Config.Only. It is nil if all faults may happen.
+	only map[swarm.Fault]bool
+	// forgetful is the member that runs on an older copy of its data directory, or nil.
+	forgetful *forgetful
+	// away is the member that is cut off until the faults end, or nil.
+	away *member
+	// unhealthy lists the members that keep their faults in the degraded phase.
+	unhealthy []*member
+	// disputed records since when each claim of the health verdict has been wrong.
+	disputed   map[claim]time.Duration
 	entryTimes ceiling
-	// filter returns how often a message is delivered; scripts may set it.
+	// filter returns how many copies of a message are delivered. Scripts may set it.
 	filter func(from, to int, data []byte) int
-	// downgraded makes the members that start speak revision 0; scripts may set it.
+	// downgraded makes members speak protocol revision 0 from their next start. Scripts may set it.
 	downgraded bool
 
-	out core.Output // one for all members: none may rely on it after its turn
+	// out is shared by all members, so that none can rely on it after its turn.
+	out core.Output
 }
 
 // eventBudget is far more than any seed needs.
@@ -150,7 +165,7 @@ func (c *Cluster) build() {
 	if c.User != nil {
 		c.swarm.MakeRoom(c.User.Bytes)
 		c.swarm.Databases = 0          // the user's state machine starts empty
-		c.swarm.Batchers = 0           // and its panic is to name the very entry
+		c.swarm.Batchers = 0           // a panic in the user's state machine should name the exact entry
 		c.swarm.Results.Varied = false // the user's program may depend on how gob numbers types
 	}
 	if c.Budget == 0 {

@@ -11,10 +11,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// degraded is a phase between the two others, in some of the seeds, and I38: only a majority heals.
-// The others keep their faults: links that are dead in one direction or both, or in one lane, and
-// disks or state machines that hang. Production looks like that for hours, and the majority must
-// serve: one leader stays, and it commits and applies writes at once.
+// degraded is an extra phase between the safety and liveness phases of some seeds. It checks I38 by healing only a
+// majority. The other members keep their faults: dead links or lanes, and disks or state machines that hang.
+// Production looks like that for hours, and the majority must serve: one leader must stay, and commit and apply
+// writes promptly.
 func (c *Cluster) degraded() {
 	if !c.swarm.Degraded {
 		return
@@ -28,7 +28,7 @@ func (c *Cluster) degraded() {
 	}
 	c.breakOthers(healthy, swarm.NewStream(c.Seed, 7006))
 	for until := c.now + c.settleTime(); c.now < until; c.runUntil(c.now + 2*c.swarm.Election) {
-		c.tryWrite() // a leader notices that it is blocked only when it has something to do
+		c.tryWrite() // a leader notices that it is blocked only when it has work
 	}
 	d := &c.report.Degraded
 	*d = record.Degraded{}
@@ -42,11 +42,11 @@ func (c *Cluster) degraded() {
 	}
 	must, changes := c.mustServe(d.Served), mostChanges
 	if c.history.Excuse(checkers.HostileLearner, c.hostileLearner() && d.Changed > changes) {
-		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // for each term that it may end
+		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // allow more changes for each term that the hostile learner may end
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
-		// After each such term an unhealthy member may be elected for its priority, and lead for five of
-		// the ten election timeouts.
+		// After each term that the hostile learner ends, an unhealthy member may be elected for its priority, and
+		// lead for five of the ten election timeouts.
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
@@ -61,8 +61,8 @@ func (c *Cluster) degraded() {
 		c.summary())
 }
 
-// mostChanges is how often leadership may change during that time. One more leader may have to find
-// out that it is blocked, and one may have to transfer leadership.
+// mostChanges is how often leadership may change while the degraded cluster is measured. One more leader may have to
+// find out that it is blocked, and one may have to transfer leadership.
 const mostChanges = 4
 
 // hostileLearner reports whether a member of the group is hostile.
@@ -89,13 +89,13 @@ func (c *Cluster) checkServing() {
 func (c *Cluster) silenceHostile() {
 	if h := c.members[len(c.members)-1].hostile; h != nil {
 		h.silent = true
-		// The reads that it asked for are still to be answered.
+		// Wait for the replies to the hostile machine's last reads.
 		c.runUntil(c.now + c.roundTime() + 2*c.swarm.Heartbeat)
 		c.await("all members agree and nothing is pending", c.allAgree, c.now+c.convergenceBound())
 	}
 }
 
-// mustServe is how many of these writes must be acknowledged at once. A hostile learner may end a
+// mustServe returns how many of the servingTries writes must be acknowledged promptly. A hostile learner may end a
 // leader's term once in ten election timeouts.
 func (c *Cluster) mustServe(served int) int {
 	const usual = servingTries * 9 / 10
@@ -168,8 +168,8 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// putHelpersFirst orders members so that it hurts most to lose the first ones: those that could
-// tell the member that was away what it has missed. That member itself comes last.
+// putHelpersFirst sorts members so that losing the first ones hurts most. Those are the members that could update
+// c.away on the configuration. c.away itself comes last.
 func (c *Cluster) putHelpersFirst(list []*member) {
 	rank := func(m *member) int {
 		switch {

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// disconnect notifies the receiver of a link that the connection has ended, after everything that
-// was delivered over it. A link that is cut does not even deliver that.
+// disconnect tells the receiver of a link that the connection has ended, after all earlier messages. A cut link does
+// not deliver even that.
 func (l *link) disconnect() {
 	wait := swarm.Exponential(l.draw.Unit(), l.c.swarm.LinkDelay)
 	if l.isCut(control) {
@@ -64,8 +64,7 @@ func (m *member) disconnectPeers(power bool) {
 	}
 }
 
-// breakSome ends connections for no reason: one of them, all from one member, or all of the
-// cluster.
+// breakSome ends connections between healthy processes: a few, all from one member, or all in the cluster.
 func (c *Cluster) breakSome(e *episode) {
 	from := c.pickMember(e).Index
 	for n, l := range c.links {

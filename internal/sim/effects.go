@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// effects starts what a member wants done. Each part takes its own time.
+// effects starts the work in a member's output. Each part takes its own virtual time.
 type effects struct{ *member }
 
 // Write implements member.Host.
@@ -55,7 +55,7 @@ func (e effects) Install(i core.Install) { e.snapshots.Install(i) }
 
 // Restored implements member.Host.
 func (e effects) Restored(r snapshot.Reader) {
-	if e.up() { // else its files are gone with the process
+	if e.up() { // a crash has already closed the files
 		e.Discard(r)
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// I51: a leader's clock alone does not move the time of entries ahead, and that time never stands
-// still, whatever the clocks have shown before.
+// groupTime is I51: a leader's clock alone can't move entry timestamps ahead, and timestamps keep advancing, whatever
+// the clocks have shown before.
 const groupTime = "I51 time is the group's, and moves on"
 
-// ceiling bounds what a clock can show that was once set to any of some times.
+// ceiling is an upper bound of the time that a clock could show now, given all readings passed to raise.
 type ceiling struct{ atStart time.Time }
 
 // fastest returns how far the fastest simulated clock has advanced at a virtual time.
@@ -33,9 +33,9 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {
 		e := &entries[i]
-		// Clocks this close count as equal. The leader goes by its own timeout, which may be tuned.
+		// Clocks this close count as equal. The leader uses its own election timeout, which may have been tuned.
 		t := e.Time.Add(-time.Second - max(c.swarm.Election, m.LongestTimeout))
-		conf := &m.Status.Configuration // it is not in force for its own entry
+		conf := &m.Status.Configuration // a configuration does not yet apply to its own entry
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
 		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
@@ -47,10 +47,10 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	}
 }
 
-// checkTimeMoves compares the time that the state machine sees for two writes to a healed group.
+// checkTimeMoves checks that the timestamps of two writes to a healed group advance with real time.
 func (c *Cluster) checkTimeMoves() {
 	if c.swarm.Limits.Foreign {
-		return // its entries have no time
+		return // entries have no timestamps in such a group
 	}
 	write := func() time.Time {
 		var l *member

@@ -9,10 +9,11 @@ import (
 
 // timeline is the virtual time of a run, and what happens in it. All groups of the run share it.
 type timeline struct {
-	now       time.Duration
-	queue     eventQueue
-	trace     record.Trace
-	histories []*checkers.History // one for each group; they are told the time
+	now   time.Duration
+	queue eventQueue
+	trace record.Trace
+	// histories has one history for each group. step keeps their Now up to date.
+	histories []*checkers.History
 }
 
 // event is something that happens at a virtual time.

@@ -166,8 +166,8 @@ func (c *Cluster) isolate(e *episode) {
 	l := c.pickMember(&episode{who: e.who, which: 0})
 	me, rest := []int{l.Index}, c.others(l.Index)
 	if c.fire(swarm.Stall, l.Index, c.swarm.On[swarm.Stall] && e.sides[0] < 0.5) {
-		// Its disk hangs, too. So a write of entries that only it has may end after another leader has
-		// truncated them.
+		// Also hang the leader's disk, so that a write of entries that only it has may finish after another leader
+		// has truncated them.
 		l.disk.Hang = time.Duration(2 * e.sides[1] * float64(e.span))
 	}
 	switch swarm.Scale(e.more, 3) {
@@ -199,7 +199,7 @@ func (c *Cluster) crashInWrite(e *episode) {
 	m.disk.Trap = m.trap(e.sides[0], c.restartAfter(e))
 }
 
-// trap is a crash that waits for the right moment.
+// trap returns a crash that is triggered part of the way through the next disk operation.
 func (m *member) trap(part float64, restart time.Duration) *storage.Trap {
 	return &storage.Trap{Part: part, Crash: func() {
 		if m.c.firing {
@@ -246,15 +246,14 @@ func (c *Cluster) crashInSnapshot(e *episode) {
 	m.snapshots.Trap = m.trap(e.sides[0], c.restartAfter(e))
 }
 
-// snapOne has a member take a snapshot although none is due.
+// snapOne makes a member take a snapshot although none is due.
 func (c *Cluster) snapOne(e *episode) {
 	if m := c.pickMember(e); m.up() && !m.paused && m.snapshots.Applier.Applied() > 0 {
 		m.snapshots.Request()
 	}
 }
 
-// compactOne has a member compact its log although nothing has changed, whatever is in flight to
-// others.
+// compactOne makes a member compact its log at a random moment, regardless of messages in flight.
 func (c *Cluster) compactOne(e *episode) {
 	c.pickMember(e).snapshots.RepeatSaved()
 }
@@ -280,7 +279,7 @@ func (m *member) crash(power bool, restart time.Duration) {
 	m.restartAfter(restart)
 }
 
-// fails stops the member with an error, as the real host does, and has it restarted later.
+// fails stops the member with an error, as the real host does, and schedules its restart.
 func (m *member) fails(err error) {
 	m.note("stops")
 	m.cause = err
@@ -293,14 +292,14 @@ func (m *member) fails(err error) {
 	m.restartAfter(restart)
 }
 
-// mayDamage reports whether the group must work without the member's state. A voter that lacks it
-// can't lead for long, and can give no snapshot to those that are behind.
+// mayDamage reports whether a snapshot of m may be damaged, because the group must work without m's state. A voter
+// without state can't lead for long, and can't send a snapshot to lagging members.
 func (c *Cluster) mayDamage(m *member) bool {
 	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }
 
-// crashIfPoweredOff takes the member down if the error says that its file system has stopped, which
-// scripts arrange. It reports whether it did.
+// crashIfPoweredOff crashes the member if err says that its file system has stopped, which scripts arrange. It
+// reports whether it did.
 func (m *member) crashIfPoweredOff(err error) bool {
 	if !errors.Is(err, vfs.ErrCrashed) {
 		return false

@@ -30,7 +30,7 @@ func (c *Cluster) group() []*member {
 // never is longer than any run.
 const never = 1000 * time.Hour
 
-// loseVoter takes one voter away for good, if the others suffice.
+// loseVoter stops one voter for good, if the group can work without it.
 func (c *Cluster) loseVoter() {
 	if !c.swarm.Membership.Lost || c.isNew() {
 		return
@@ -47,7 +47,7 @@ func (c *Cluster) loseVoter() {
 	}
 }
 
-// vanish stops the member for good.
+// stopForGood stops the member, and marks it as gone.
 func (m *member) vanish() {
 	m.switchOff()
 	m.gone = true
@@ -95,8 +95,8 @@ func (c *Cluster) awaitBestLeader() time.Duration {
 	return c.now - began
 }
 
-// longestPause is how many election timeouts a leader may keep its place before a voter of higher
-// priority, after five transfers in a row have failed.
+// longestPause is how many election timeouts a leader may wait before it transfers to a voter of higher priority,
+// after five transfers in a row have failed.
 const longestPause = 350
 
 // retryChange asks the leader for the edits until they are made.
@@ -135,7 +135,7 @@ func (c *Cluster) repairs(conf *raft.Configuration) (edits []message.Edit) {
 	return c.keepTwoFullVoters(conf, edits)
 }
 
-// oneMore returns one more change of the voters: it adds a machine, removes one, or replaces one.
+// oneMoreChange returns a final change of the voters, which adds, removes or replaces a machine.
 func (c *Cluster) oneMore(conf *raft.Configuration, which, who float64) (edits []message.Edit) {
 	var outside []raft.Peer
 	for i, p := range c.peers() {
@@ -151,7 +151,7 @@ func (c *Cluster) oneMore(conf *raft.Configuration, which, who float64) (edits [
 		p := conf.Voters[swarm.Scale(who, len(conf.Voters))]
 		edits = append(edits, message.Edit{Kind: message.EditRemove, Peers: []raft.Peer{p}})
 	}
-	if _, err := message.ApplyEdits(conf, edits); err != nil { // for instance, nobody may lead
+	if _, err := message.ApplyEdits(conf, edits); err != nil { // for instance, no remaining voter may lead
 		p := conf.Voters[slices.IndexFunc(conf.Voters, func(p raft.Peer) bool { return !isWitness(p) })]
 		p.Priority = 0
 		return []message.Edit{{Kind: message.EditPriority, Peers: []raft.Peer{p}}}
@@ -201,7 +201,8 @@ func (c *Cluster) checkRemoved() {
 	}
 }
 
-// countChanges counts what leaders do on their own.
+// countChanges counts the lost disks that a leader notices, and the joint configurations that it completes for a
+// predecessor.
 func (m *member) countChanges(before *core.Status) {
 	n, s := &m.c.report.Membership, &m.Status
 	if s.Role != core.Leader {

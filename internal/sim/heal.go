@@ -63,11 +63,11 @@ func (c *Cluster) checkPace(took, handover time.Duration) {
 		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
-// usualShare is how much faster than its bound the slowest of 20,000 clusters converges. The
-// bound adds up everything that may go wrong at once, and never does.
+// usualShare is the ratio of convergenceBound to the time that the slowest of 20,000 clusters took. The bound assumes
+// that everything goes wrong at once, which never happens.
 const usualShare = 3
 
-// checkEnd compares what the members have at the end.
+// checkEnd compares the members' logs and states at the end of a run.
 func (c *Cluster) checkEnd() {
 	var group []*checkers.Member
 	var back []checkers.Shadow
@@ -126,10 +126,10 @@ func (c *Cluster) repair() {
 	}
 }
 
-// convergenceBound is how long convergence may take: what is still in flight, a number of
-// elections, and one slow round for each entry of the longest log, since windows and batches may be
-// as small as one entry. On a link of limited speed each entry counts three times, and what waits
-// for the link is added, as are the three heartbeats after which a leader asks what has arrived.
+// convergenceBound returns how long convergence may take. It adds the events still in flight, a number of elections,
+// and one slow round for each entry of the longest log, because windows and batches may be as small as one entry. On
+// a slow link each entry counts three times. The bound then also includes the link's queue, and the three heartbeats
+// after which a leader asks what has arrived.
 func (c *Cluster) convergenceBound() time.Duration {
 	w, round := &c.swarm, c.roundTime()
 	longest := 0
@@ -150,7 +150,7 @@ func (c *Cluster) inFlightTime() time.Duration {
 			late += w.Span[class]
 		}
 	}
-	if w.On[swarm.Tune] { // promises and deadlines keep their length
+	if w.On[swarm.Tune] { // lease promises and deadlines outlast the tuning
 		late += swarm.MostTuned * w.Election
 	}
 	if w.LinkBytesPerSecond > 0 {
@@ -175,8 +175,8 @@ func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 // errStateWithheld ends a run that has met a known limit.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// excuse ends the run if a group with databases stands still because of a restore: until
-// that ends, nobody can save the state that a voter needs to take part, and it can't end without
+// endIfStateWithheld ends the run, unless ok, if a restore has deadlocked a group whose state machines persist their
+// own state. Nobody can save the state that a voter needs until the restore ends, and the restore can't end without
 // that voter.
 func (c *Cluster) excuse(ok bool) {
 	l := c.leader()

@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// I50 holds the verdict on health against what the simulator knows: which writes are acknowledged,
-// and which links, disks and state machines it has broken. A verdict may be late, but not for long.
+// truthfulVerdict is I50, which compares the health verdict with what the simulator knows: which writes are
+// acknowledged, and which links, disks and state machines are broken. A verdict may be late, but not for long.
 const truthfulVerdict = "I50 the verdict on health is true"
 
 // verdict returns what a running member would tell an operator now.
@@ -28,13 +28,13 @@ func (c *Cluster) verdictDelay() time.Duration {
 	return (health.Patience+4)*c.swarm.Election + 20*c.roundTime()
 }
 
-// claim is one statement of a verdict.
+// claim is one statement of a health verdict about one member.
 type claim struct {
 	what  string
 	about raft.PeerID
 }
 
-// dispute fails the run if a claim has been wrong at every look for too long.
+// dispute fails the run if a claim has been wrong at every check for longer than verdictDelay.
 func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	since, disputed := c.disputed[k]
 	switch {
@@ -48,8 +48,8 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	}
 }
 
-// checkVerdict is called after each of a steady series of writes, under faults that last. A leader
-// that applies a backlog answers late, and its verdict must say that it is behind.
+// checkVerdict checks the leader's health verdict after each write in the degraded phase. A leader that is still
+// applying older entries answers late, and its verdict must say that it is behind.
 func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
@@ -91,11 +91,11 @@ func (c *Cluster) brokenFor(l, m *member) bool {
 
 func blames(v *health.Verdict, id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f health.Finding) bool {
-		return f.Member == id && f.Kind != health.Mismatched // that is about other groups, see I40
+		return f.Member == id && f.Kind != health.Mismatched // Mismatched is about other groups; see I40
 	})
 }
 
-// checkGreen requires that soon nobody finds fault with a member of a healed group.
+// checkGreen requires that, soon after healing, no member's health verdict reports a problem.
 func (c *Cluster) checkGreen() {
 	for deadline := c.now + c.verdictDelay(); ; c.runUntil(c.now + c.swarm.Heartbeat) {
 		at := slices.IndexFunc(c.group(), c.seesRed)

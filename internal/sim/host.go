@@ -16,19 +16,20 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// host is a machine with a member of each group. They share its process, clocks, log and
-// connections. The shard, the liveness table and the log are those of node.Host; its goroutines are
+// host is a machine that runs one member of each group. The members share its process, clocks, log and connections.
+// The shard, the liveness table and the log are the real ones of node.Host, and its goroutines are simulated as
 // events.
 type host struct {
 	s             *site
 	index         int
 	draw          *swarm.Stream
-	members       []*member // by group
+	members       []*member // indexed by group
 	volume        *storage.Volume
-	connections   []connection // to each host
-	livenessLinks []*link      // likewise
-	sleepless     bool         // it has no Host heartbeats, like a process that calls node.Start
-	life          uint64       // rises with each boot and each crash
+	connections   []connection // indexed by the receiving host
+	livenessLinks []*link      // indexed by the receiving host
+	// sleepless is set if the host exchanges no Host heartbeats, like a process that calls node.Start.
+	sleepless bool
+	life      uint64 // rises with each boot and each crash
 	process
 }
 
@@ -39,13 +40,17 @@ type process struct {
 	liveness       *liveness.Table // nil if the host is down or sleepless
 	livenessOutput liveness.Output
 	shedding       shard.Shedding
-	heard          map[raft.PeerID]lastHeartbeat // for the checkers; looked up, never ranged over
+	// heard holds each peer's last Host heartbeat, for the checkers. It is never ranged over.
+	heard map[raft.PeerID]lastHeartbeat
 
-	turnAt, livenessAt time.Duration // the virtual times of the two timers; 0: not set
-	stuck              bool          // the shard takes no turns, while heartbeats go on
-	paused             bool
-	resumeAt           time.Duration
-	deferred           []func() // events that came while it was paused
+	// turnAt and livenessAt are the virtual times of the shard's and the liveness table's timers, or 0 if unset.
+	turnAt, livenessAt time.Duration
+	// stuck is set while the shard takes no turns, although Host heartbeats continue.
+	stuck    bool
+	paused   bool
+	resumeAt time.Duration
+	// deferred holds the events that arrived while the host was paused.
+	deferred []func()
 }
 
 func newHost(s *site, index, machines int) *host {
@@ -86,8 +91,7 @@ func (h *host) note(what string, nums ...uint64) { h.s.trace.Note(h.s.now, h.ind
 // runs reports whether the host's members get their turns.
 func (h *host) runs() bool { return h.shard != nil && !h.paused && !h.stuck }
 
-// after runs f when d has passed, unless this life of the host has ended. While the host is paused
-// f is deferred.
+// after runs f when d has passed, unless the host has crashed by then. While the host is paused, f is deferred.
 func (h *host) after(d time.Duration, f func()) {
 	life := h.life
 	h.s.first().after(d, func() {
@@ -135,7 +139,7 @@ func (h *host) boot() {
 	offset := h.draw.Between(time.Millisecond, time.Hour)
 	for _, m := range h.members {
 		m.offset = offset
-		m.Life++ // no earlier restart counts
+		m.Life++ // cancel any restart that is already scheduled
 		delay := h.draw.Wait(h.s.election / 100)
 		if m.c.serving && h.draw.Chance(0.2) {
 			h.s.count("a late start")
@@ -158,7 +162,7 @@ func (h *host) boot() {
 	h.armLiveness()
 }
 
-// admits reports whether a member can start now. If not, it will be started later.
+// admits reports whether a member can start now. If not, the member is started later.
 func (h *host) admits(m *member) bool {
 	if h.shard != nil && (h.paused || !h.volume.Accepts(m.disk)) {
 		m.restartAfter(h.s.election / 2)
@@ -214,7 +218,7 @@ func (h *host) resume() {
 	}
 }
 
-// wake has the shard give a member a turn.
+// wake asks the shard to give a member a turn.
 func (h *host) wake(m *member) {
 	m.seat.Wake(h.clock())
 	h.armTurn()

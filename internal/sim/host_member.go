@@ -17,37 +17,45 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hosting is a member's place on a host.
+// hosting is the state of a member that runs on a shared host.
 type hosting struct {
-	host  *host        // nil: the member has a machine of its own
-	label raft.GroupID // its group, for the trace
+	// host is nil if the member has its own machine.
+	host *host
+	// label is the member's group, for the trace.
+	label raft.GroupID
 	seat  *shard.Seat[*member]
 	links *liveness.Links
 
-	askedToShed bool // and has not done so yet
+	// askedToShed is set from when the host asks the member to compact its log until it has done so.
+	askedToShed bool
 
-	bug     bug
-	tripped bool // the bug has shown
+	bug bug
+	// tripped is set once the injected bug has triggered.
+	tripped bool
 
-	turnAt    time.Duration // of its last turn, by its clock
-	heardAt   time.Duration // when it last got a message of its group, or needed none
-	sentAt    time.Duration // when it last sent one to a member that works
-	misledFor int           // election timeouts in a row, see [member.misled]
+	// turnAt is the time of the member's last turn, on its own clock.
+	turnAt time.Duration
+	// heardAt is when the member last received a message from its group, or was a quorum by itself.
+	heardAt time.Duration
+	// sentAt is when the member last sent a message to a working member.
+	sentAt time.Duration
+	// misledFor counts the consecutive election timeouts for which followsStaleLeader was true.
+	misledFor int
 }
 
-// bug is a defect that a member is given, and that must cost no other member.
+// bug is a defect that is injected into one member, and must not affect any other.
 type bug int
 
 const (
 	noBug        bug = iota
-	panicsAtSend     // half way through an output
-	skipsAnIndex     // in a write
+	panicsAtSend     // the member panics half way through an output
+	skipsAnIndex     // the member writes an entry with the wrong index
 )
 
-// takeSeat gives a member that starts its place in the shard and in the liveness table.
+// takeSeat adds a starting member to the host's shard and liveness table.
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
-	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) { // it knows whom to expect
+	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) { // sometimes pass the initial peer list again
 		o.Peers = m.c.first
 	}
 	o.NeverFounds = o.NeverFounds || m.LostBefore()
@@ -94,7 +102,7 @@ func (m *member) Turn(out *core.Output) (time.Duration, error) {
 
 // Left implements shard.Member.
 func (m *member) Left(err error) {
-	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the shard has recovered it
+	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the shard has recovered a checker's panic
 		m.c.check(false, broken.Invariant, "%s: %s", m.label, broken.What)
 	}
 	if p := (*apply.Panic)(nil); errors.As(err, &p) {
@@ -107,7 +115,7 @@ func (m *member) Left(err error) {
 	}
 }
 
-// stop ends a member in a process that lives on, without a word to its peers.
+// stop ends a member without notifying its peers, while its process keeps running.
 func (m *member) stop(restart time.Duration) {
 	m.note("stops", uint64(restart))
 	m.halt()
@@ -134,7 +142,8 @@ func (m *member) sendShared(msg *raft.Message) {
 	m.seat.Send([]raft.Message{*msg}, m.machine)
 }
 
-// digest reports the state for a comparison, after a while in which the group could fall asleep.
+// digest computes the digest for a state comparison. It reports the digest after a delay in which the group could
+// fall asleep.
 func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	d := message.Digest{Index: at}
 	if pin != nil {
@@ -152,7 +161,7 @@ func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	})
 }
 
-// askToShed has a running member take a snapshot, and then drop its trailing entries.
+// askToShed asks a running member to take a snapshot, and then to compact its trailing entries.
 func (m *member) askToShed() bool {
 	if !m.up() {
 		return false

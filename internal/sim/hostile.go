@@ -18,12 +18,12 @@ type hostile struct {
 	c        *Cluster
 	m        *member
 	draw     *swarm.Stream
-	received []raft.Message // the last ones
+	received []raft.Message // the most recent messages
 
-	silent bool // it sends nothing more
+	silent bool // the machine has stopped sending
 }
 
-// hostileMemory is how many messages it remembers.
+// hostileMemory is how many received messages the hostile machine keeps for replay.
 const hostileMemory = 64
 
 func (c *Cluster) startHostile() {
@@ -48,7 +48,7 @@ func (h *hostile) next() {
 	})
 }
 
-// leave asks the leader to remove it until that is done.
+// leave keeps asking the leader to remove the hostile machine until it is removed.
 func (h *hostile) leave() {
 	c := h.c
 	if !h.isMember() || !c.firing {
@@ -61,7 +61,7 @@ func (h *hostile) leave() {
 	c.after(c.swarm.Election, h.leave)
 }
 
-// isMember reports whether it is a member of the committed configuration.
+// isMember reports whether the hostile machine is in the committed configuration.
 func (h *hostile) isMember() bool {
 	conf := h.c.history.Members()
 	_, member := conf.Peer(h.m.ID)
@@ -89,8 +89,8 @@ func (h *hostile) act() {
 	l.send(data, control, l.deliver)
 }
 
-// mayForge excludes messages that would do harm by right: those to a member that believes them, and
-// the commands of a learner, which are committed.
+// mayForge reports whether the hostile machine may send msg. It excludes messages whose harm is a known limit: any
+// message to a member that believes non-members, and a learner's commands, which are rightly committed.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
 	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {
@@ -102,7 +102,7 @@ func (h *hostile) mayForge(msg *raft.Message) bool {
 	})
 }
 
-// remember keeps a message that it was sent, to send it again later.
+// remember keeps a received message for replay.
 func (h *hostile) remember(msg *raft.Message) {
 	if len(h.received) == hostileMemory {
 		h.received = h.received[1:]
@@ -189,8 +189,7 @@ func (h *hostile) forge(to *member) raft.Body {
 	}[d.Pick(3)]
 }
 
-// addr draws the address that it claims to have: its own, none, an unused one, or that of another
-// member.
+// addr draws the address that the hostile machine claims: its own, none, an unused one, or another member's.
 func (h *hostile) addr() string {
 	n := h.draw.Pick(3 * len(h.c.members))
 	if n < len(h.c.members) {
@@ -199,8 +198,7 @@ func (h *hostile) addr() string {
 	return [...]string{"", "nowhere:1", h.m.addr}[n%3]
 }
 
-// configuration draws a configuration that it would like to be in force: its own, the real one, or
-// a huge one.
+// configuration draws a configuration to forge: the hostile machine alone, the real configuration, or a huge one.
 func (h *hostile) configuration(s *core.Status) raft.Configuration {
 	self := raft.Peer{ID: h.m.ID, Addr: h.m.addr}
 	conf, many := raft.Configuration{Voters: []raft.Peer{self}}, h.draw.Pick(2000)
@@ -208,7 +206,7 @@ func (h *hostile) configuration(s *core.Status) raft.Configuration {
 	case 0:
 		conf = s.Configuration.Clone()
 	case 1:
-		if many > 1000 { // rarely, because it takes long
+		if many > 1000 { // huge configurations are slow, so make only some
 			break
 		}
 		for i := range many {

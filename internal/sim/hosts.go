@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// site is some hosts and the groups on them. Each group is a [Cluster] with its own clients,
-// operator, faults and history; its i-th member runs on the i-th host.
+// site is a set of hosts and the groups on them. Each group is a [Cluster] with its own clients, operator, faults and
+// history. A group's i-th member runs on the i-th host.
 type site struct {
 	*timeline
 	seed     uint64
@@ -19,11 +19,13 @@ type site struct {
 	groups   []*Cluster
 	counts   map[string]int
 
-	out   []*member                // those that an outage has hit
-	loses func(*raft.Message) bool // which messages and Host heartbeats are lost; scripts may set it
+	// out lists the members that an outage has hit.
+	out []*member
+	// loses, if set, decides which messages and Host heartbeats are lost. Scripts may set it.
+	loses func(*raft.Message) bool
 }
 
-// hosts is the last phase of a seed: other machines, each with a member of several groups.
+// hosts is the last phase of a seed. It runs several new groups on shared hosts.
 func (c *Cluster) hosts() {
 	before, w := c.now, swarm.DrawHosts(c.Seed)
 	s := c.newSite(&w)
@@ -43,7 +45,7 @@ func (c *Cluster) hosts() {
 	if s.draw.Chance(0.2) {
 		s.compares(g)
 	}
-	if s.draw.Chance(0.4) { // the outage then hits a group that rests
+	if s.draw.Chance(0.4) { // make the outage hit a group that defers its heartbeats
 		s.trickles(g, 10)
 	}
 	s.suffer(outages[s.draw.Pick(len(outages))], g)
@@ -51,8 +53,8 @@ func (c *Cluster) hosts() {
 	c.now += before
 }
 
-// newSite boots the hosts. Time begins anew, so that they do the same with and without the phases
-// before.
+// newSite boots the hosts. Virtual time restarts at 0, so that this phase behaves the same with and without the
+// earlier phases.
 func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	c.queue, c.now, c.report.Hosts = eventQueue{}, 0, map[string]int{}
 	s := &site{
@@ -81,14 +83,14 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	return s
 }
 
-// first returns the group whose swarm and faults also stand for what all groups share.
+// first returns the first group, whose parameters and faults also apply to everything that the groups share.
 func (s *site) first() *Cluster { return s.groups[0] }
 
 func (s *site) count(what string) { s.counts[what]++ }
 
 func (s *site) elapse(d time.Duration) { s.first().runUntil(s.now + d) }
 
-// fill has the first group write large commands, for as long as its clients run.
+// fill makes the first group write large commands for as long as its clients run.
 func (s *site) fill() {
 	g := s.first()
 	if !g.serving {
@@ -100,7 +102,7 @@ func (s *site) fill() {
 	g.after(s.draw.Wait(s.election), s.fill)
 }
 
-// heal ends all faults. Without a single call the groups must then catch up and fall silent.
+// heal ends all faults. The groups must then catch up and go to sleep without any client call.
 func (s *site) heal() {
 	for _, g := range s.groups {
 		g.endFaults()
@@ -136,7 +138,7 @@ func (s *site) repair() {
 		h.volume.SetSpace(-1)
 		h.volume.Release()
 		for _, m := range h.members {
-			if m.bug = noBug; m.up() && m.levels.WantsTenure { // that would keep it awake
+			if m.bug = noBug; m.up() && m.levels.WantsTenure { // leader-only work would keep the group awake
 				m.levels.WantsTenure = false
 				m.arrived()
 			}
@@ -147,7 +149,7 @@ func (s *site) repair() {
 	}
 }
 
-// end wakes each group with a call, and compares what the members have.
+// end wakes each group with a call, and compares the members' logs and states.
 func (s *site) end(finish func(*Cluster)) {
 	for _, g := range s.groups {
 		s.serves(g)

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants of groups that share hosts. Those of their log are in package storage.
+// The invariants of groups that share hosts. Package storage has the invariants of their shared log.
 const (
 	livenessProvesNothing = "I90 nothing rests on a beat"
 	noFalseSleep          = "I91 no sleep without a leader"
@@ -24,18 +24,18 @@ const (
 	sleepingVerdict       = "I95 the verdict on a sleeping group is true"
 )
 
-// notice is how many election timeouts a member may take to notice what has happened elsewhere.
+// noticeTimeouts is how many election timeouts a member may take to notice an event on another host.
 const notice = 12
 
-// noteAlone excuses a member that is a quorum by itself from hearing others.
+// noteAlone updates heardAt for a member that is a quorum by itself, and so needs no messages.
 func (m *member) noteAlone() {
 	if checkers.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
 		m.heardAt = m.c.now
 	}
 }
 
-// checkConfirmed is I90 for reads: one without a lease takes a message of the group, after the
-// read began. For commits I6 demands more.
+// checkConfirmed is I90 for reads: a read without a lease needs a message from the group after the read began. I6
+// checks commits more strictly.
 func (m *member) checkConfirmed(o *op, lease bool) {
 	if m.host == nil || lease {
 		return
@@ -45,7 +45,7 @@ func (m *member) checkConfirmed(o *op, lease bool) {
 		"m%d of %s serves read %d, and has not heard its group since", m.Index, m.label, o.Serial)
 }
 
-// checkLease is I90 for leases: each ends within an election timeout of the group's last message.
+// checkLease is I90 for leases: a lease must end within an election timeout of the group's last message.
 func (m *member) checkLease() {
 	if m.noteAlone(); m.c.now-m.heardAt > m.c.swarm.Election {
 		m.c.check(!m.holdsLease(), livenessProvesNothing,
@@ -56,9 +56,11 @@ func (m *member) checkLease() {
 // lastHeartbeat is the newest Host heartbeat of a peer.
 type lastHeartbeat struct {
 	message.HostHeartbeat
-	goodUntil time.Duration // it rules out silence; 0: the peer is stalled, or does not hear this host
-	// Runs have no order. So a late heartbeat of an ended process may pass for a restart, until it is
-	// followed by silence.
+	// goodUntil is how long the heartbeat rules out suspicion. It is 0 if the peer is stalled, or does not hear this
+	// host.
+	goodUntil time.Duration
+	// ghostUntil is how long heartbeats are ignored after a late one from an ended process. Run IDs have no order, so
+	// such a heartbeat may pass for a restart until silence follows it.
 	ghostUntil time.Duration
 }
 
@@ -84,8 +86,7 @@ func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	}
 }
 
-// noteLink releases a follower from I34 if its leader no longer leads, or if their hosts don't hear
-// each other.
+// noteLink exempts a follower from I34 if its leader no longer leads, or if their hosts don't hear each other.
 func (m *member) noteLink() {
 	last, beats := m.host.heard[m.Status.Leader]
 	if beats && (m.c.now >= last.goodUntil || !m.followsLeader()) {
@@ -118,8 +119,8 @@ func (s *site) watchSleepers() {
 	s.first().after(s.election, s.watchSleepers)
 }
 
-// misled reports whether a running member waits for nothing although its leader, which may be the
-// member itself, has ended or has been replaced.
+// followsStaleLeader reports whether a running member is idle although its leader, which may be the member itself,
+// has stopped or been replaced.
 func (m *member) misled() bool {
 	return m.up() && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
 }
@@ -143,7 +144,7 @@ func (s *site) working(g *Cluster) []*member {
 	})
 }
 
-// able returns the groups that can do without the members that an outage has hit.
+// able returns the groups that can work without the members that an outage has hit.
 func (s *site) able() []*Cluster {
 	return slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
 		return slices.ContainsFunc(s.out, func(m *member) bool {
@@ -152,7 +153,8 @@ func (s *site) able() []*Cluster {
 	})
 }
 
-// await runs until nothing is wrong with any of the groups, for some election timeouts at most.
+// await runs until wrong returns "" for every group. It fails the invariant after the given number of election
+// timeouts.
 func (s *site) await(
 	invariant string, timeouts int, groups []*Cluster, wrong func(*Cluster) string,
 ) {
@@ -170,7 +172,7 @@ func (s *site) await(
 	}
 }
 
-// settle makes no call, and demands I92, I93 and I95 of all groups that are able to work.
+// settle checks I92, I93 and I95 on all groups that are able to work, without making any client call.
 func (s *site) settle() {
 	s.awaitSleep(s.able())
 	s.checkVerdicts()
@@ -183,7 +185,7 @@ func (s *site) awaitSleep(groups []*Cluster) {
 	})
 }
 
-// lags says what keeps the working members from having one leader, and all that it has.
+// lags returns why the working members don't all follow one leader and have its whole log, or "" if they do.
 func (s *site) lags(g *Cluster) string {
 	l, commit := g.leader(), g.history.Commit()
 	if l == nil || !l.works() || l.Status.Last.Index != commit {
@@ -201,15 +203,16 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// staysAwake says which working member is awake, has written to another in the last two election
-// timeouts, or has a timer although nobody is out. A member that can't sleep keeps its group awake.
+// staysAwake describes a working member that is awake, has sent a message in the last two election timeouts, or has a
+// timer although there is no outage. It returns "" if there is none, or if a member can't sleep and so keeps the
+// group awake.
 func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
-	asked := slices.ContainsFunc(g.members, func(m *member) bool { // it has missed its removal
+	asked := slices.ContainsFunc(g.members, func(m *member) bool { // such a member has missed its removal, and keeps asking for votes
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
 	for _, m := range s.working(g) {
@@ -224,7 +227,7 @@ func (s *site) staysAwake(g *Cluster) string {
 		}) {
 			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
 		}
-		yields := m == g.leader() && !g.bestLeads() // after a pause, and for that it needs a timer
+		yields := m == g.leader() && !g.bestLeads() // such a leader needs a timer to retry the transfer
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())
 		}
@@ -232,8 +235,8 @@ func (s *site) staysAwake(g *Cluster) string {
 	return ""
 }
 
-// checkVerdicts is I95: without a call, each leader comes to blame the members that an outage has
-// hit and no others, and knows whether its group can commit.
+// checkVerdicts is I95: without any client call, each leader's health verdict must come to blame exactly the members
+// that an outage has hit, and say correctly whether the group can commit.
 func (s *site) checkVerdicts() {
 	able := s.able()
 	s.await(sleepingVerdict, notice, s.groups, func(g *Cluster) string {
@@ -247,7 +250,7 @@ func (s *site) checkVerdicts() {
 	})
 }
 
-// misjudges reports whether the verdict of a working member of an able group is wrong.
+// misjudges reports whether a health verdict is wrong. The judge must be a working member of a group that can work.
 func misjudges(judge *member, v *health.Verdict) bool {
 	if !v.Leads {
 		return !v.Healthy(judge.ID)
@@ -257,7 +260,7 @@ func misjudges(judge *member, v *health.Verdict) bool {
 	})
 }
 
-// stores reports whether a quorum can store entries. That takes no state machine.
+// stores reports whether a quorum can store entries, which is possible even with a hung state machine.
 func (s *site) stores(g *Cluster) bool {
 	return checkers.Quorum(g.history.Members(), func(id raft.PeerID) bool {
 		return g.member(id).works() || g.member(id).hung
@@ -270,7 +273,7 @@ func (s *site) serves(g *Cluster) {
 	calls := []func(*member) *op{
 		g.writeOne, func(m *member) *op { return g.readIn(g.drawMode(s.draw), nil, m, 0) },
 	}
-	if s.draw.Chance(0.5) { // either may be the one that wakes the group
+	if s.draw.Chance(0.5) { // either call may be the one that wakes the group
 		slices.Reverse(calls)
 	}
 	for _, call := range calls {
@@ -298,7 +301,8 @@ func (s *site) compares(g *Cluster) {
 	s.settle()
 }
 
-// unanswered names a call without an answer. A removed member answers when it loses its leader.
+// unanswered describes an operation without an answer, or returns "". Even a removed member must answer, once it
+// loses its leader.
 func unanswered(g *Cluster) string {
 	for _, o := range g.ops {
 		if o.Fate == checkers.Open {
@@ -319,8 +323,8 @@ func (s *site) terms() []raft.Term {
 	return terms
 }
 
-// checkSpared is I94: no group has had an election because a member of another one has failed.
-// Those whose highest priority did not lead before may hand over at any time.
+// checkSpared is I94: a failure in one group causes no election in another. It exempts groups whose highest priority
+// did not lead before, because they may transfer leadership at any time.
 func (s *site) checkSpared(before []raft.Term, bestLed []*Cluster, failed *Cluster) {
 	for i, term := range s.terms() {
 		g := s.groups[i]

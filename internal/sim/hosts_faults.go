@@ -21,7 +21,7 @@ func (s *site) scheduleFault(gap time.Duration) {
 		case e.more < 0.15:
 			s.count("a member stops")
 			m.stop(e.span)
-		case e.more < 0.25: // before its peers can notice
+		case e.more < 0.25: // restart before the peers can notice
 			m.stop(e.span / 100)
 		case e.more < 0.5:
 			m.host.loseData(m, &e, e.span/4)
@@ -52,7 +52,7 @@ func (h *host) mendAfter(d time.Duration, mend func()) {
 	})
 }
 
-// stick stops the shard, as a logger does that blocks.
+// stick stops the shard, as a blocking logger would.
 func (h *host) stick() {
 	h.note("shard is stuck")
 	h.stuck = true
@@ -63,8 +63,8 @@ func (h *host) unstick() {
 	h.armTurn()
 }
 
-// loseData loses the whole volume, or removes one member's data from the running host. Members
-// start again empty, and don't found a group.
+// loseData loses the host's whole volume, or removes one member's data from the running host. The affected members
+// restart empty, and don't bootstrap a group.
 func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 	switch {
 	case h.shard == nil || h.paused:
@@ -97,13 +97,13 @@ func (m *member) forget() {
 	m.disk.Replace(raft.Configuration{})
 }
 
-// outage is a lasting fault of one member or of its host, in a site that is asleep and has no
-// other.
+// outage is a lasting fault of one member or its host. It hits a site that is asleep and has no other fault.
 type outage struct {
 	name  string
 	begin func(m *member)
-	local bool // it concerns this member alone
-	// Only work shows it. So each group is given a command, and need not fall silent.
+	// local is set if the outage affects only the member, not its host.
+	local bool
+	// latent is set if only work reveals the outage. Each group is then given a command, and need not go to sleep.
 	latent bool
 }
 
@@ -141,8 +141,8 @@ var (
 	}
 )
 
-// suffer lets an outage hit a member of the group, mostly its leader. The groups that can do
-// without it must do so, and take it back afterwards.
+// injectOutage lets an outage hit a member of the group, usually its leader. The groups that can work without the
+// member must do so, and must take it back afterwards.
 func (s *site) suffer(o outage, g *Cluster) {
 	m, group := g.leader(), g.group()
 	if u := s.draw.Unit(); s.draw.Chance(0.3) {

@@ -10,13 +10,13 @@ import (
 
 const staysInformed = "I99 a resting leader stays informed"
 
-// informedWithin is after how many election timeouts a leader knows what a follower has applied.
+// informedWithin is the number of election timeouts within which a leader must learn a follower's applied index.
 const informedWithin = 3
 
-// drawPause returns a time between two writes that lets their leader rest, and hardly ever sleep.
+// drawPause returns a pause between two writes that lets the leader defer heartbeat rounds, but hardly ever sleep.
 func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
 
-// trickle has a group write one command at a time, for as long as its clients run.
+// trickle makes a group write one command at a time, for as long as its clients run.
 func (s *site) trickle(g *Cluster) {
 	if !g.serving {
 		return
@@ -27,26 +27,26 @@ func (s *site) trickle(g *Cluster) {
 	g.after(s.drawPause(), func() { s.trickle(g) })
 }
 
-// rests reports whether a member is awake and leads, and plans no round for an election timeout.
+// defersRound reports whether a member is an awake leader with no heartbeat round due within an election timeout.
 func (m *member) rests() bool {
 	return m.machine != nil && m.Status.Role == core.Leader && !m.Status.Asleep &&
 		m.machine.Deadline()-m.clock() > m.host.s.election
 }
 
-// application is what a member had applied at some time.
+// application is a member's applied index at one time.
 type application struct {
 	at    time.Duration
 	by    raft.PeerID
 	index raft.Index
 }
 
-// trickles writes single commands to a group without faults, and demands I99 meanwhile. The leader
-// usually rests afterwards.
+// checkSparseWrites writes single commands to a group without faults, and checks I99 meanwhile. Afterwards the leader
+// is usually deferring its heartbeat rounds.
 func (s *site) trickles(g *Cluster, writes int) {
 	var applied []application
 	for range writes {
 		l := g.leader()
-		if l == nil { // it hands over to a higher priority
+		if l == nil { // leadership is moving to a higher priority
 			return
 		}
 		for _, m := range s.working(g) {

@@ -28,8 +28,8 @@ func (c *Cluster) drawMode(draw *swarm.Stream) mode {
 	return mode{maxStale: time.Duration(swarm.Spread(stale, longest/10, longest))}
 }
 
-// readIn is a read in some mode. It asks nobody if the member has a lease, or knows how fresh its
-// state is, and the leader if not.
+// readIn starts a read in the given mode. The member serves it locally if it has a lease or a fresh enough state, as
+// the mode allows, and otherwise asks the leader.
 func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	o := c.newOp(cl, m, key, false)
 	if m.refusesCalls(o) {
@@ -53,7 +53,7 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	return o
 }
 
-// readLocally goes on with a read that found, at a virtual time, what the member's clocks showed.
+// readLocally continues a read that sampled the member's clocks, now and wall, at virtual time at.
 func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Time) {
 	n := &m.c.report.Leases
 	i, ok := m.machine.Readable.Lease(now, wall)
@@ -77,7 +77,7 @@ func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Ti
 	m.c.check(err == nil, "I21 one outcome", "m%d refuses a read: %v", m.Index, err)
 }
 
-// askLeader has the leader name the index of a read.
+// askLeader queues a read that needs a read index from the leader.
 func (m *member) askLeader(o *op, by mode) {
 	m.call(func() {
 		m.in.Reads = append(m.in.Reads, &decide.Read{Caller: o, Lease: by.lease})
@@ -85,8 +85,8 @@ func (m *member) askLeader(o *op, by mode) {
 	})
 }
 
-// awaitLocalReads waits until reads need to ask nobody: the leader holds a lease, if it asks for
-// one, and every member knows how fresh its state is.
+// awaitLocalReads waits until reads need no messages: the leader holds a lease if it requests one, and every member
+// knows how fresh its state is.
 func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	if !c.swarm.Leases.On {
 		return
@@ -107,15 +107,15 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 }
 
-// atMost returns how much time may have passed while the member's clock advanced by d. Twice the
-// tolerance may pass without notice while a machine is suspended: the wall clock may have been
-// wrong by as much in the one direction before, and is now in the other.
+// atMost returns the longest real time that may have passed while the member's clock advanced by d. A suspension of
+// up to twice the tolerance may go unnoticed, if the wall clock was off by the tolerance in one direction before, and
+// is off in the other now.
 func (m *member) atMost(d time.Duration) time.Duration {
 	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }
 
-// reader runs what a user's goroutine does beside the loop. After a pause it may come first: then
-// it finds what the loop published before, and clocks that have moved on.
+// reader runs f as a user's goroutine would, outside the member's loop. After a pause f may run before the loop does,
+// and then sees the old published state with clocks that have moved on.
 func (m *member) reader(f func()) {
 	if m.paused {
 		m.readers = append(m.readers, f)
@@ -124,8 +124,7 @@ func (m *member) reader(f func()) {
 	f()
 }
 
-// readAwake is for the users of a member that resumes: those that began to read in the meantime,
-// and one who begins now.
+// readAwake runs when a member resumes. It starts a new read, and runs the reads that began during the pause.
 func (m *member) readAwake() {
 	came := m.readers
 	m.readers = nil

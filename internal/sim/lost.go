@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loseDisk replaces a member's directory by an empty one, or by an older copy of it. The member may
-// be started with the group's first voters, as a process with its old options would be. A majority
-// of the directories is never lost: no protocol survives that.
+// loseDisk replaces a member's data directory with an empty one, or with an older copy. The member may be restarted
+// with the group's initial voters, like a process with its old options. A majority never loses its data, because no
+// protocol survives that.
 func (c *Cluster) loseDisk(e *episode) {
 	m := c.pickMember(e)
 	if m.host != nil {
@@ -33,13 +33,13 @@ func (c *Cluster) loseDisk(e *episode) {
 	first := c.first
 	switch lives := c.history.Commit() > 1; {
 	case m.Index >= c.swarm.Members || lives && (e.sides[0] < 0.3 || c.swarm.Members == 1):
-		// A member that founded the group alone must not get the same options again: it would found
+		// A member that bootstrapped the group alone must not get the same options again, or it would bootstrap
 		// another group.
 		first = raft.Configuration{}
 	case lives && e.sides[0] < 0.6:
-		first = c.firstConfiguration() // with the present addresses
+		first = c.firstConfiguration() // the initial voters at their current addresses
 	}
-	if first.IsWitness(m.ID) != m.Witness { // such options are refused
+	if first.IsWitness(m.ID) != m.Witness { // the member would refuse such options
 		first = raft.Configuration{}
 	}
 	m.loseDisk(first, e)
@@ -59,8 +59,8 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved does what ASSUMPTIONS asks of an operator whose group has gone back to a release
-// without lives: it empties or discards the removed members that still have one.
+// emptyRemoved follows ASSUMPTIONS after a downgrade to a release without life IDs. It erases or stops the removed
+// members that still have a life ID.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
 	if l == nil || c.history.Members().Life != 0 {
@@ -82,11 +82,10 @@ func (c *Cluster) emptyRemoved() {
 	}
 }
 
-// survivesLossOf reports whether the others can decide without the member's data, also after they
-// have restarted.
+// survivesLossOf reports whether the other members form a quorum without m's data, also after they restart.
 func (c *Cluster) survivesLossOf(m *member) bool {
 	h := c.history
-	blank, unaware := 1, false // of the first voters, with m
+	blank, unaware := 1, false // blank counts the initial voters without data, including m
 	for _, v := range c.first.Voters {
 		if x := c.member(v.ID); x != m && !x.Configuration().Founded() {
 			blank, unaware = blank+1, unaware || !x.LostBefore()
@@ -97,7 +96,7 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 		return false
 	}
 	for _, x := range c.members {
-		for _, voters := range x.Asked() { // which may be in force soon
+		for _, voters := range x.Asked() { // these voters may take effect soon
 			if h.Excuse(checkers.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
 			}
@@ -106,8 +105,7 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 	return c.areQuorum(func(x *member) bool { return x != m && x.undamaged() })
 }
 
-// isNew reports whether it is still open which directories count: the first leader lists those that
-// have voted for it.
+// isNew reports whether the first leader has yet to commit the incarnations that count.
 func (c *Cluster) isNew() bool {
 	return c.history.Excuse(checkers.EarlyLoss, c.history.Commit() < 2)
 }
@@ -116,9 +114,8 @@ func (m *member) undamaged() bool {
 	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
-// majorityKeepsDirectories reports whether a majority of the voters that a change asks for has the
-// directory from which the leader last heard them. The member that is about to lose its directory
-// does not count.
+// majorityKeepsDirectories reports whether a majority of voters still has the incarnation that the leader last saw.
+// The member without, which is about to lose its data, does not count.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
 	return checkers.Majority(voters, func(id raft.PeerID) bool {
@@ -132,8 +129,8 @@ func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	})
 }
 
-// allVotersListed reports whether every voter counts: those that lost their directory have caught
-// up and are listed with the new one.
+// allVotersListed reports whether every voter's vote counts, so that all voters that lost their data have caught up
+// and have their new incarnation recorded.
 func (c *Cluster) allVotersListed() bool {
 	l := c.leader()
 	if l == nil || l.Status.Configuration.Index > l.Status.Committed {

@@ -16,36 +16,43 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// member is one member as the host runs it: the machines that ship, and as events what package node
-// runs in goroutines.
+// member is one simulated member. It runs the production state machines, and simulates as events the work that
+// package node does in goroutines.
 type member struct {
 	*checkers.Member
 	c    *Cluster
 	draw *swarm.Stream
 	hosting
 
-	machine *decide.Member[*op] // nil while it is down
+	machine *decide.Member[*op] // nil while the member is down
 	turn
-	cause error // why it has stopped by itself
+	// cause is the error with which the member stopped by itself.
+	cause error
 
-	addr       string // where it listens
-	formerAddr string // where it listened before, if that is forwarded
-	gone       bool   // it never comes back
+	addr string
+	// formerAddr is the member's previous address, if messages to it are forwarded.
+	formerAddr string
+	// gone is set if the member never comes back.
+	gone bool
 
-	hostile *hostile // nil: it follows the protocol
+	hostile *hostile // nil unless the machine is hostile
 	assurance
 
-	translator Translator // nil: messages travel as they are
-	// It tells neither its applied index nor its wall clock: in this life, or in any.
+	translator Translator // nil unless Config.Protocol is set
+	// reportsNothing is set if the member speaks protocol revision 0, and so reports neither its applied index nor
+	// its wall clock. everReportedNothing is set if that was so at any start.
 	reportsNothing, everReportedNothing bool
 
-	offset time.Duration // of the member's monotonic clock
+	// offset is added to the member's monotonic clock.
+	offset time.Duration
 	clocks
-	timer time.Duration // the virtual time of the core's next tick; -1: none
+	// timer is the virtual time of the core's next tick, or -1.
+	timer time.Duration
 
-	paused        bool
-	deferred      []func() // events that came while it was paused
-	deferredCalls []func() // calls of its users that came while it was paused
+	paused bool
+	// deferred holds the events that arrived during a pause, and deferredCalls the users' calls.
+	deferred      []func()
+	deferredCalls []func()
 
 	disk      *storage.Disk
 	snapshots *storage.Snapshots
@@ -53,13 +60,17 @@ type member struct {
 
 	applyQueue apply.Work
 	applying   bool
-	hung       bool // its state machine does not return
+	// hung is set while the state machine does not return.
+	hung bool
 
-	readers   []func() // reads beside the loop that came while it was paused
-	tenure    decide.Tenure
-	leaseDraw *swarm.Stream // for what only seeds with leases draw
+	// readers holds the local reads that began during a pause.
+	readers []func()
+	tenure  decide.Tenure
+	// leaseDraw is a separate random stream for the draws that only seeds with leases make.
+	leaseDraw *swarm.Stream
 
-	open []*op // operations without an outcome
+	// open holds the operations that have no outcome yet.
+	open []*op
 }
 
 func newMember(c *Cluster, watched *checkers.Member) *member {
@@ -81,7 +92,7 @@ func newMember(c *Cluster, watched *checkers.Member) *member {
 // up reports whether the member runs, or is paused.
 func (m *member) up() bool { return m.machine != nil }
 
-// storageEnv is the member as its storage sees it.
+// storageEnv returns the callbacks and state through which package storage reaches the member.
 func (m *member) storageEnv() storage.Env {
 	c := m.c
 	return storage.Env{
@@ -133,8 +144,7 @@ func (m *member) note(what string, nums ...uint64) {
 	m.c.trace.NoteIn(m.label, m.c.now, m.Index, what, nums...)
 }
 
-// after runs f when d has passed, unless this life of the member has ended. While the member is
-// paused f is deferred.
+// after runs f when d has passed, unless the member has stopped by then. While the member is paused, f is deferred.
 func (m *member) after(d time.Duration, f func()) {
 	life := m.Life
 	m.c.after(d, func() {
@@ -151,7 +161,7 @@ func (m *member) after(d time.Duration, f func()) {
 // at runs f when the member's clock shows t.
 func (m *member) at(t time.Duration, f func()) {
 	m.after(max(m.virtual(t)-m.c.now, 0), func() {
-		if m.clock() < t { // it was suspended since
+		if m.clock() < t { // the machine was suspended meanwhile
 			m.at(t, f)
 			return
 		}
@@ -197,7 +207,7 @@ func (m *member) boot() {
 		m.cause = err
 		m.snapshots.Refuse(&stored, newest, err)
 		m.leaveSeat()
-		if !m.c.firing { // it was being restarted when the cluster healed
+		if !m.c.firing { // the cluster healed while the member was being restarted
 			m.snapshots.Repair()
 			m.restartAfter(0)
 		}
@@ -225,7 +235,7 @@ func (m *member) boot() {
 	m.takeTurn()
 }
 
-// options returns those of the member's present life.
+// options returns the core's options for the member's current start.
 func (m *member) options() core.Options {
 	o := m.c.swarm.Limits
 	o.ID = m.ID
@@ -243,12 +253,12 @@ func (m *member) options() core.Options {
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1 && !m.Witness
 	o.Witness = m.Witness
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	// A hostile peer could pose as the old group of a lone founder.
+	// A hostile peer could pose as the original group of a member that bootstrapped alone.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
 	return o
 }
 
-// halt ends this life of the member: the core is gone, and so is everything in progress.
+// halt stops the member, and discards its core and all work in progress.
 func (m *member) halt() {
 	m.Life++
 	m.machine, m.timer = nil, -1

@@ -8,11 +8,11 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
 )
 
-// mistakes is a further phase of a seed: another group, whose operator makes mistakes. Its time
-// begins anew, so that it does the same with and without the phases before it.
+// mistakes is a further phase of a seed, with a new group whose operator makes mistakes. Virtual time restarts at 0,
+// so that the phase behaves the same with and without the earlier phases.
 func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
 
-// operate lets an operator play with a group of its own.
+// operate runs play, an operator's scenario with its own group, on a fresh timeline.
 func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	before := c.now
 	c.queue, c.now = eventQueue{}, 0
@@ -27,8 +27,8 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	c.now += before
 }
 
-// runsOldRelease reports whether a member that starts now speaks revision 0. In one seed of eight
-// all begin so, and each restart in the founded group may upgrade a member, or take that back.
+// runsOldRelease reports whether a member that starts now speaks protocol revision 0. In one seed of eight, all
+// members begin in revision 0, and each restart after the bootstrap may upgrade or downgrade a member.
 func (m *member) runsOldRelease() bool {
 	c := m.c
 	if !c.mixesReleases() {
@@ -41,8 +41,8 @@ func (c *Cluster) mixesReleases() bool {
 	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
 }
 
-// labels returns those of a member that starts now. In one seed of eight each start has new ones,
-// so that configurations with metadata come between all other entries.
+// labels returns the labels of a member that starts now. In one seed of eight they change with each start, so that
+// metadata configurations are mixed in with all other entries.
 func (m *member) labels() map[string]string {
 	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil

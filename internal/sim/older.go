@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// olderCopy is a copy of a member's directory, and what it has.
+// olderCopy is a copy of a member's data directory, and the log that it contains.
 type olderCopy struct {
 	files   *vfs.Mem
 	content checkers.Shadow
@@ -30,13 +30,14 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 	c.history.PutBack(m.Member, older.content)
 }
 
-// forgetful is a member with an older copy of its directory. Until it has a new incarnation, only a
-// leader reaches it that knows what it has forgotten, in the same term. The others would trust it:
-// docs/internals/decisions/0010-incarnations.md, known limits.
+// forgetful is a member that runs on an older copy of its data directory. Until it has a new incarnation, it
+// exchanges messages only with a leader that knows what it has forgotten, and only in that term. The other members
+// would trust it; see the known limits in docs/internals/decisions/0010-incarnations.md.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term
-	newest    *olderCopy // of its directory, before the older one was put back
+	// newest is the data directory as it was before the older copy replaced it.
+	newest *olderCopy
 }
 
 // putBackLater copies the directory of a member, and puts the copy back after a while, if a leader
@@ -61,8 +62,8 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	})
 }
 
-// remembersMoreOf reports whether this leader knows that a member has acknowledged more than an
-// older copy of its directory has, and can do without it.
+// remembersMoreOf reports whether this leader knows that a member has acknowledged more than the older copy contains,
+// and has a quorum without that member.
 func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 	conf := &m.Status.Configuration
 	return checkers.Listed(conf, of.ID) == older.Hard.Incarnation &&
@@ -72,7 +73,7 @@ func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 		})
 }
 
-// reaches reports whether a message arrives, although a member was rolled back.
+// reaches reports whether a message may be delivered. It restricts the messages to and from c.forgetful.
 func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	f := c.forgetful
 	if f == nil || to != f.m && msg.From != f.m.ID {
@@ -90,8 +91,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	return !c.history.Excuse(checkers.UnnoticedRollback, !notices)
 }
 
-// endForgetting puts back the newest directory of a member that was rolled back, and has no
-// new incarnation yet.
+// endForgetting restores the newest data directory of a rolled-back member that has no new incarnation yet.
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil

@@ -9,17 +9,16 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Protocol returns what stands between a member and its links, for one life of the member: a
-// transport that speaks the protocol of another Raft library ([transport.Foreign]). All members of
-// the run then have one, and form a group in which members of that library could be. So the seeds
-// test the core with what is left of its messages.
+// Protocol creates the translator between a member and its links, once for each start. The translator speaks the
+// protocol of another Raft library ([transport.Foreign]). All members of the run then have one, so the seeds test the
+// core with only the messages and fields that the other protocol can carry.
 type Protocol func(Wire) Translator
 
-// Translator carries messages as packets of its own.
+// Translator converts messages to and from the packets of another protocol.
 type Translator interface {
-	// Send takes a message of the member for the one at addr.
+	// Send sends the member's message to addr.
 	Send(addr string, m *raft.Message)
-	// Receive takes a packet that a link delivers.
+	// Receive handles a packet that a link delivers.
 	Receive(packet []byte)
 }
 
@@ -41,13 +40,13 @@ func (m *member) receive(data []byte) {
 	}
 }
 
-// hear gives a message to the core.
+// deliver passes a decoded message to the core.
 func (m *member) hear(msg raft.Message) {
 	if !m.up() || !m.c.reaches(m, &msg) {
 		return
 	}
 	from := m.c.member(msg.From)
-	if from.hostile != nil && !from.hostile.mayForge(&msg) { // much may have happened since it left
+	if from.hostile != nil && !from.hostile.mayForge(&msg) { // the receiver's state may have changed since the message was sent
 		return
 	}
 	what, nums := record.Describe(&msg, from.Index)
@@ -57,7 +56,7 @@ func (m *member) hear(msg raft.Message) {
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	if from.hostile != nil {
-		m.feed() // while what mayForge has found still holds
+		m.feed() // feed now, while the result of mayForge still holds
 	}
 	m.arrived()
 }
@@ -67,12 +66,12 @@ func (m *member) sendTranslated(msg raft.Message, addr string, delay time.Durati
 	m.after(delay, func() { m.translator.Send(addr, &msg) })
 }
 
-// Wire is what a [Translator] has instead of a clock and a network. Links lose, repeat and delay
-// packets as they do with messages.
+// Wire gives a [Translator] a simulated clock and network. Links lose, duplicate and delay packets as they do
+// messages.
 type Wire struct {
 	Member          transport.Member
 	Addr            string
-	Life            uint64 // which start of the member this is
+	Life            uint64 // identifies this start of the member
 	ElectionTimeout time.Duration
 
 	Now     func() time.Duration

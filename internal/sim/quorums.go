@@ -7,16 +7,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The simulator takes members away only as far as the promise goes: a majority of the committed
-// voters that have their data and reach each other elects a leader, whatever one of them has
-// missed. So what a member believes from an outdated configuration protects nobody.
+// The simulator removes members only as far as the library's guarantee allows: a majority of the committed voters
+// that have their data and reach each other elects a leader, whatever changes one of them has missed. So a member's
+// outdated configuration is no reason to spare anybody.
 
-// suffice reports whether the group must work with only the members that are left.
+// suffice reports whether the group must work with only the members for which left is true.
 func (c *Cluster) suffice(left func(*member) bool) bool {
 	return c.areQuorum(left) && !c.history.Excuse(checkers.NobodyMayLead, !c.canLead(left))
 }
 
-// areQuorum reports whether the members that are left can decide.
+// areQuorum reports whether the members for which left is true are a quorum of every configuration that matters.
 func (c *Cluster) areQuorum(left func(*member) bool) bool {
 	h := c.history
 	lacking := func(k *raft.Configuration) bool { return !c.isQuorum(k, left) }
@@ -34,7 +34,7 @@ func (c *Cluster) isQuorum(k *raft.Configuration, left func(*member) bool) bool 
 	return checkers.Quorum(k, counts) && checkers.Majority(k.Voters, counts)
 }
 
-// counts reports whether a voter is left, and has the directory that k lists.
+// counts reports whether left is true for a voter, and the voter has the incarnation that k records.
 func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*member) bool) bool {
 	m := c.member(id)
 	return left(m) && !m.gone && (c.forgetful == nil || m != c.forgetful.m) &&
@@ -65,7 +65,7 @@ func (c *Cluster) upcoming() (list []*raft.Configuration) {
 	return list
 }
 
-// held returns the configurations that the members use, or would use after a restart.
+// configurationsInUse returns the configurations that the members use, or would use after a restart.
 func (c *Cluster) held() (list []*raft.Configuration) {
 	for _, m := range c.members {
 		list = append(list, m.Configuration(), m.OnDisk())
@@ -84,8 +84,8 @@ func (c *Cluster) worksWithout(gone *member) bool {
 	return c.suffice(func(m *member) bool { return m != gone && m.hasState() })
 }
 
-// retire switches off the machines that were removed, in the seeds that want it. They would
-// otherwise tell members that are behind who the voters are.
+// retire switches off the removed machines, in the seeds that choose to. Otherwise those machines would tell lagging
+// members who the voters are.
 func (c *Cluster) retire() {
 	if !c.swarm.Membership.Retires || c.history.Excuse(checkers.StrictMembers, c.strict()) {
 		return

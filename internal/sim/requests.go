@@ -15,12 +15,14 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// admin runs the admin requests of a member in one life: a client for each call of its own users,
-// and the way to the member's server.
+// admin handles a member's admin requests until it stops. It runs a client for each call of the member's users, and
+// passes requests to the member's server.
 type admin struct {
-	m     *member  // nil while it is down
-	ids   []uint64 // the history's ids of the server's requests 1, 2, ...
-	calls []*call  // of its own users, not returned yet
+	m *member // nil while the member is down
+	// ids maps the server's request numbers, minus 1, to the history's IDs.
+	ids []uint64
+	// calls holds the users' calls that have not returned yet.
+	calls []*call
 }
 
 // call is a call of a user, with the client that asks the leader.
@@ -42,11 +44,10 @@ func (c *Cluster) anyWithLeader(u float64) *member {
 	return c.members[first]
 }
 
-// callIDs is the range of request ids that each call has for itself.
+// callIDs is how many request IDs are reserved for each call.
 const callIDs = 1 << 20
 
-// userCalls has a user call ChangePeers or TransferLeadership on the member, and stop waiting after
-// a while.
+// userCalls simulates a user who calls ChangePeers or TransferLeadership on the member, and gives up after patience.
 func (m *member) userCalls(w *checkers.Call, ifIndex raft.Index, patience time.Duration) *call {
 	x := m.newCall(w, ifIndex, patience)
 	m.after(0, x.run)
@@ -74,7 +75,7 @@ func (x *call) giveUp() {
 	x.run()
 }
 
-// run does what the client asks for until the client has to wait.
+// run carries out the client's steps until the client has to wait.
 func (x *call) run() {
 	m, life := x.m, x.m.Life
 	for m.Life == life {
@@ -151,7 +152,7 @@ func (x *call) send(a decide.AdminAttempt) {
 	})
 }
 
-// returns gives the outcome to the user.
+// returns ends the call, and checks the outcome that the user gets.
 func (x *call) returns() {
 	m, r := x.m, x.client.Reply()
 	for i, other := range m.admin.calls {
@@ -215,7 +216,7 @@ func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) 
 	a.give(decide.AdminInput{Request: r, Caller: replier{a.m, reply}})
 }
 
-// give feeds the member at once, while what was checked about the request still holds.
+// give feeds an admin input to the member at once, while the checks made on the request still hold.
 func (a *admin) give(in decide.AdminInput) {
 	a.m.in.Admin = append(a.m.in.Admin, in)
 	a.m.feed()
@@ -232,7 +233,7 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	r.From = from
 	var reply func(x decide.AdminReply)
 	reply = func(x decide.AdminReply) {
-		m.feed() // a message may have changed who votes
+		m.feed() // a queued message may change the voters
 		if conf := m.machine.Status().Configuration; x.Unauthorized && conf.IsVoter(from) {
 			r.Allowed = true
 			m.admin.receive(r, reply)
@@ -247,8 +248,7 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
-// rawID marks the id of a request that no client has sent. The other bits are its id in the
-// history.
+// rawID marks the ID of a request that bypasses the client. The other bits are the request's ID in the history.
 const rawID = 1 << 63
 
 // askRaw adds a request to the inputs without a client, so the member also gets requests that a
@@ -268,7 +268,8 @@ type nobody struct{}
 // AdminReplied implements member.AdminCaller.
 func (nobody) AdminReplied(decide.AdminReply) {}
 
-// accepted shows the checkers a task of the server. The core gets it under its id in the history.
+// accepted records a task of the server in the history. It renumbers the task, so that the core sees the history's
+// ID.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
@@ -296,7 +297,7 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	return t
 }
 
-// decided shows the checkers the core's decisions. The server gets them under its own numbers.
+// decided passes the core's results to the checkers. It then renumbers them, so that the server sees its own numbers.
 func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
 	for i := range changes {
 		a.m.onChanged(&changes[i])

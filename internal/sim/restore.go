@@ -14,20 +14,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// restore is a backup that a member brings into the running group. The machine that decides is the
-// one that ships.
+// restore is one restore of a backup into the running group. It is driven by the production state machine,
+// member.Restore.
 type restore struct {
-	c       *Cluster
-	m       *member
-	life    uint64 // of the member; the restore ends with it
+	c *Cluster
+	m *member
+	// life is the member's Life when the restore began. The restore ends if the member stops.
+	life    uint64
 	id      uint64
 	backup  []byte
 	sum     uint32
 	machine *decide.Restore
-	lastAt  time.Duration // when the last chunk was first sent
-	ackedAt time.Duration // when it was acknowledged; 0: not yet
+	// lastAt is when the last chunk was first sent, and ackedAt is when it was acknowledged, or 0.
+	lastAt  time.Duration
+	ackedAt time.Duration
 
-	interrupted bool // the member ends in the trial
+	// interrupted makes the member fail during the trial restore.
+	interrupted bool
 }
 
 // chunk is one proposal of a restore.
@@ -42,7 +45,7 @@ type chunk struct {
 // maxChunks bounds the backups that are restored.
 const maxChunks = 60
 
-// maxAhead bounds by how many entries a backup is ahead of the log when it is taken.
+// maxAhead limits how many entries a backup may claim to be ahead of the log.
 const maxAhead = 256
 
 // restoreOld takes a backup now, and has some member restore it later.
@@ -91,7 +94,7 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	r.interrupted = e.which > 0.8
 	r.summarize(bad && !wrong, e)
 	last := newest.Last.Index
-	if r.id%4 == 0 { // as if it came from an earlier life of the group, whose log was longer
+	if r.id%4 == 0 { // pretend that the backup comes from an earlier group with a longer log
 		last = m.snapshots.At() + raft.Index(r.id>>8%maxAhead)
 	}
 	r.machine = decide.NewRestore(r.id, last, int64(len(r.backup)), r.sum, size)
@@ -107,7 +110,7 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	return r
 }
 
-// skipTrial has the backup sent untried, as older releases do: its trial passes without the group.
+// skipTrial skips the trial restore, as older releases do, by reporting success without involving the group.
 func (r *restore) skipTrial() {
 	for range 2 {
 		p, _ := r.machine.Next(r.c.now)
@@ -125,7 +128,7 @@ func (r *restore) begin(m *member) {
 	r.send()
 }
 
-// try carries out a trial if this member has asked for it.
+// try runs a trial restore, if this member has requested it.
 func (m *member) try(t apply.Trial) *apply.Verdict {
 	for _, r := range m.c.restores {
 		if r.m != m || r.life != m.Life || r.machine.TrialID() != t.ID {
@@ -140,12 +143,12 @@ func (m *member) try(t apply.Trial) *apply.Verdict {
 	return nil
 }
 
-// formats is the size of the head of a backup, which names its formats. A member that does not know
-// them would fail.
+// formats is the size of a backup's header, which names its formats. The header is never damaged, because a member
+// fails on a format that it does not know.
 const formats = 24
 
-// summarize computes the checksum of the backup. In a bad backup one byte is changed, before or
-// after that.
+// summarize computes the backup's checksum. If bad is set, it flips one bit of the backup, either before or after
+// computing the checksum.
 func (r *restore) summarize(bad bool, e *episode) {
 	at := formats + swarm.Scale(e.sides[1], len(r.backup)-formats)
 	if bad && e.sides[2] < 0.7 {
@@ -157,7 +160,7 @@ func (r *restore) summarize(bad bool, e *episode) {
 	}
 }
 
-// send proposes the chunks that may be in flight now, and comes back when the machine wants to.
+// send proposes the chunks that may be in flight now, and schedules itself for the restore's next deadline.
 func (r *restore) send() {
 	if r.m.Life != r.life || !r.c.firing {
 		r.machine.End(errCrashed)
@@ -223,14 +226,14 @@ func (k *chunk) settled(f checkers.Fate) {
 	}
 }
 
-// report shows the checkers what the proposer is told, once the restore is over.
+// report passes the restore's outcome to the checkers, once the restore is over.
 func (r *restore) report() {
 	if outcome, _, over := r.machine.Outcome(); over {
 		r.c.history.RestoreEnded(r.id, outcome)
 	}
 }
 
-// end aborts the restore. The group may be told, or must find out itself.
+// end aborts the restore. Unless announce is set, the group must find that out by itself.
 func (r *restore) end(announce bool) {
 	if _, _, over := r.machine.Outcome(); !over && r.m.Life == r.life && announce && r.c.firing {
 		r.m.abandon(r.machine.Pending())

@@ -14,24 +14,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// visitor is a client that uses sessions. It repeats a command at any member until it knows the
-// outcome, and has up to three in flight. The machines that decide are the ones that ship.
+// sessionClient is a client that uses sessions. It retries a command on any member until it knows the outcome, and
+// has up to three commands in flight. It uses the production code for numbering and retries.
 type visitor struct {
 	c       *Cluster
 	index   int
 	draw    *swarm.Stream
-	id      raft.SessionID // of the present session
-	begun   int            // sessions
+	id      raft.SessionID // the current session
+	begun   int            // number of sessions begun
 	numbers decide.Numbers
 }
 
-// visit is one command of a visitor, or the beginning or the end of a session.
+// sessionCommand is one command of a sessionClient, or the beginning or end of a session.
 type visit struct {
 	v       *visitor
 	entry   message.Session
 	serial  uint64
 	tries   decide.Attempts
-	attempt *op // the last one
+	attempt *op // the latest attempt
 	over    bool
 }
 
@@ -84,7 +84,7 @@ func (v *visitor) send(x *visit) {
 	m.propose([]*op{o}, []core.Proposal{{Data: data, Kind: raft.EntrySession}})
 }
 
-// answered shows the checkers an answer, also if the visitor no longer waits for it.
+// answered passes an answer to the checkers, even if the client no longer waits for it.
 func (x *visit) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)
@@ -93,7 +93,7 @@ func (x *visit) answered(o *op, at raft.LogID, value any) {
 	}
 }
 
-// settled takes the outcome of an attempt, also of one that the visitor no longer waits for.
+// settled handles the outcome of an attempt, even if the client no longer waits for it.
 func (x *visit) settled(o *op) {
 	switch {
 	case errors.Is(o.err, raft.ErrSessionExpired):
@@ -113,7 +113,7 @@ func (x *visit) settled(o *op) {
 	}
 }
 
-// succeeded goes on with the session, and now and then ends it.
+// succeeded continues the session, and occasionally ends it.
 func (x *visit) succeeded() {
 	if x.over {
 		return
@@ -133,9 +133,9 @@ func (x *visit) succeeded() {
 	}
 }
 
-// failed repeats the command, unless its session has expired or the visitor gives up.
+// failed retries the command, unless its session has expired or the client gives up.
 func (x *visit) failed(o *op, outcome raft.Outcome, cause error) {
-	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd { // the session will expire
+	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd { // a failed end is not retried, because the session will expire
 		return
 	}
 	v, begins := x.v, x.entry.Op == message.SessionBegin

@@ -17,10 +17,11 @@ func (m *member) tellWorking(now bool) {
 	m.arrived()
 }
 
-// mayWork reports whether the member has a tenure, and the clocks agree.
+// mayWork reports whether the member may do leader-only work: package member allows it, and the lease is valid on the
+// member's clocks.
 func (m *member) mayWork() bool { return m.tenure.Term != 0 && m.HoldsLease() }
 
-// beginTenure begins the work if it may, like node.WhileLeading.
+// beginTenure starts the leader-only work if it is allowed, like node.WhileLeading.
 func (m *member) beginTenure() {
 	if m.Tenure || !m.mayWork() {
 		return
@@ -35,8 +36,8 @@ func (m *member) beginTenure() {
 	m.after(0, func() { m.tellWorking(true) })
 }
 
-// endTenure ends a tenure whose lease is over. A member that stands still does that late, but by
-// then nobody goes by it any longer. The work returns a little later.
+// endTenure ends the leader-only work once the lease is over. A paused member does that late, but the checkers
+// already count its work as ended. The work returns a little later.
 func (m *member) endTenure() {
 	if !m.Tenure || m.mayWork() {
 		return

@@ -33,7 +33,7 @@ func (c *Cluster) firstTuning() tuning {
 // tuneSome gives one member, or all, other timeouts and another snapshot policy.
 func (c *Cluster) tuneSome(e *episode) {
 	t, u := c.firstTuning(), &e.sides
-	if c.site == nil && u[0] < 0.7 { // those of a host can't change
+	if c.site == nil && u[0] < 0.7 { // the timeouts of a shared host can't change
 		longer := swarm.Spread(u[1], 1, swarm.MostTuned)
 		pace := swarm.Spread(u[2], 0.5, longer)
 		t.timeouts = core.Timeouts{

@@ -9,19 +9,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// turn is what has gathered for a member's next turn.
+// turn holds the inputs that have accumulated for a member's next turn.
 type turn struct {
 	in     decide.Inputs[*op]
 	levels decide.Levels
-	due    bool // the timer has fired, which may be late
+	// due is set once the timer has fired, which may be late.
+	due bool
 
-	scheduled bool            // the turn comes a little later
-	inputs    int             // since the last output
-	received  []*raft.Message // among these inputs
+	// scheduled is set if a delayed turn is pending.
+	scheduled bool
+	// inputs counts the inputs since the last output, and received holds the messages among them.
+	inputs   int
+	received []*raft.Message
 }
 
-// arrived follows each addition to m.in and each change of m.levels. The member gets its turn at
-// once or, where the seed says so, a little later, so that several inputs share one.
+// arrived must be called after each addition to m.in and each change of m.levels. The member gets its turn at once
+// or, depending on the seed, a little later, so that several inputs share one turn.
 func (m *member) arrived() {
 	linger, wait := m.draw.Chance(m.c.swarm.Linger), m.draw.Unit()
 	m.inputs++
@@ -37,10 +40,10 @@ func (m *member) arrived() {
 	}
 }
 
-// written is arrived for a write that has become durable.
+// written replaces arrived when a write has become durable.
 func (m *member) written() { m.arrivedIf(m.machine.Awaits.Written()) }
 
-// arrivedIf is arrived for news that may wait for the member's next turn.
+// arrivedIf calls arrived if the member awaits the input. Otherwise the input waits for the next turn.
 func (m *member) arrivedIf(awaited bool) {
 	if awaited {
 		m.arrived()
@@ -49,8 +52,8 @@ func (m *member) arrivedIf(awaited bool) {
 	m.inputs++
 }
 
-// input lets f add to the inputs when all that has gathered is fed, and feeds the member at once.
-// So what f has seen of the member still holds.
+// input feeds all accumulated inputs, lets f add more, and feeds those at once. So the member's state that f has read
+// is still current.
 func (m *member) input(f func()) {
 	m.feed()
 	f()
@@ -101,7 +104,7 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 	for ; m.machine.Dispatch(now, out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
-	if m.c.Seed%2 == 0 { // the others run as it ships, where no further Take can hide a defect
+	if m.c.Seed%2 == 0 { // odd seeds skip this, because an extra Take could hide a defect
 		m.checkDrained(now, out)
 	}
 	if outputs == 0 {
@@ -110,7 +113,7 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 	m.beginTenure()
 }
 
-// checkDrained takes once more from a member that has ended its turn.
+// checkDrained checks that a member that has ended its turn has no more output.
 func (m *member) checkDrained(now time.Duration, out *core.Output) {
 	deadline := m.machine.Deadline()
 	if deadline <= now {
@@ -120,7 +123,7 @@ func (m *member) checkDrained(now time.Duration, out *core.Output) {
 		"m%d has ended its turn with work left", m.Index)
 }
 
-// observe lets the checkers look at the last step of the member.
+// observe passes the member's last step to the checkers.
 func (m *member) observe(o *core.Output) {
 	before, out := m.Status, *o
 	out.Placed = slices.Clone(out.Placed)

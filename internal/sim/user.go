@@ -5,13 +5,15 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// User is what a user brings into a run: a state machine, which every member has beside the
-// register, and commands for it. Each command of a client then writes to its key as always, and
-// carries a command of the user.
+// User adds a user's state machine and commands to a run. Every member runs that state machine next to the registers.
+// Each client command then writes to its key as usual, and also carries one of the user's commands.
 type User struct {
-	Machine func(member int) fsm.StateMachine // returns an empty one whenever a member starts
-	Command func() []byte                     // returns the next command
-	Bytes   int                               // the room for a command; larger ones are refused
+	// Machine returns an empty state machine. It is called whenever a member starts.
+	Machine func(member int) fsm.StateMachine
+	// Command returns the next command.
+	Command func() []byte
+	// Bytes is the command size that the limits must allow. Larger commands may be refused.
+	Bytes int
 }
 
 // command encodes a write to a key.
@@ -22,7 +24,7 @@ func (c *Cluster) command(serial uint64, key, size int) []byte {
 	return append(checkers.Command(serial, key, 0), c.User.Command()...)
 }
 
-// userMachine returns a new state machine of the user; nil: there is no user.
+// userMachine returns a new instance of the user's state machine, or nil if there is none.
 func (m *member) userMachine() fsm.StateMachine {
 	if m.c.User == nil {
 		return nil

@@ -16,15 +16,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// drawsWitnesses reports whether the seed gets witnesses, which one in six does. They are refused
-// beside earlier releases and other libraries.
+// drawsWitnesses reports whether the seed gets witnesses, as one in six does. Seeds with earlier releases or other
+// libraries get none, because the core refuses witnesses there.
 func (c *Cluster) drawsWitnesses() bool {
 	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil &&
 		!c.mixesReleases() && swarm.HasWitnesses(c.Seed)
 }
 
-// refusesCalls answers operations as the replica of a witness does, before its member sees them. It
-// reports whether this member is one.
+// refusesCalls reports whether the member is a witness. If so, it refuses the operations before the member sees them,
+// as a witness's replica does.
 func (m *member) refusesCalls(ops ...*op) bool {
 	if !m.Witness {
 		return false
@@ -61,10 +61,10 @@ func (c *Cluster) leaveToWitness(e *episode) {
 	})
 }
 
-// The operator.
+// The operator's changes in groups with witnesses.
 
-// withWitnesses replaces some of the operator's edits by those that matter to a witness, and names
-// some machines as the wrong kind.
+// withWitnesses replaces some of the operator's edits with edits that involve a witness. It sometimes declares a
+// witness as a full member, or the reverse.
 func (c *Cluster) withWitnesses(
 	draw *swarm.Stream, conf *raft.Configuration, edits []message.Edit,
 ) []message.Edit {
@@ -84,8 +84,8 @@ func (c *Cluster) withWitnesses(
 	return edits
 }
 
-// replacement returns the edits that add a machine of one kind, and remove a voter of that kind if
-// there is any; nil: there is no such machine.
+// replacement returns the edits that add a witness or a full member, and remove a voter of the same kind if there is
+// one. It returns nil if no such machine is spare.
 func (c *Cluster) replacement(
 	conf *raft.Configuration, witness bool, who, whom float64,
 ) []message.Edit {
@@ -109,8 +109,8 @@ func (c *Cluster) spares(conf *raft.Configuration, witness bool) []raft.Peer {
 	})
 }
 
-// keepTwoFullVoters completes edits that would leave a witness beside a single full voter: another
-// one is added, or the witness goes, too.
+// keepTwoFullVoters extends edits that would leave a witness with a single full voter. It adds another full voter, or
+// else removes the witness too.
 func (c *Cluster) keepTwoFullVoters(conf *raft.Configuration, edits []message.Edit) []message.Edit {
 	at := slices.IndexFunc(conf.Voters, isWitness)
 	if _, err := message.ApplyEdits(conf, edits); err == nil || at < 0 {
@@ -130,13 +130,13 @@ func editOf(kind message.EditKind, p raft.Peer) message.Edit {
 
 func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
 
-// changeKind empties a member's directory, and starts it as the other kind. It is given no first
-// voters, since options that contradict those are refused.
+// changeKind erases a member's data, and restarts a witness as a full member or the reverse. The member gets no
+// initial voters, because it would refuse options that contradict them.
 func (m *member) changeKind(e *episode) {
 	m.emptyAs(!m.Witness, raft.Configuration{}, e)
 }
 
-// checkOtherKind requires that a voter does not start on its own directory as the other kind.
+// checkOtherKind checks that a witness refuses to start as a full member on its own data directory, and the reverse.
 func (m *member) checkOtherKind(o core.Options, log logmanager.Stored, state decide.Recovered) {
 	k := m.OnDisk()
 	if !m.c.swarm.Witnesses.On() || m.snapshots.EverDamaged() ||
@@ -152,8 +152,8 @@ func (m *member) checkOtherKind(o core.Options, log logmanager.Stored, state dec
 		"m%d starts as the other kind of member on its directory: %v", m.Index, err)
 }
 
-// correctKinds does what the leader's status asks of an operator: a member that does not run as the
-// kind that it is listed as is emptied, and started as that kind.
+// correctKinds acts as an operator would on the leader's status. A member that runs as the wrong kind, witness or
+// full, is erased and restarted as the configured kind.
 func (c *Cluster) correctKinds() {
 	if !c.swarm.Witnesses.On() {
 		return
@@ -189,8 +189,8 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
-// countWitnesses counts what a step shows of witnesses. Committed is the configuration that was
-// committed before the step.
+// countWitnesses counts the witness events in a step. committed is the configuration that was committed before the
+// step.
 func (m *member) countWitnesses(
 	before *core.Status, o *core.Output, committed *raft.Configuration,
 ) {

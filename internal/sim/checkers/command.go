@@ -6,13 +6,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// CommandHead is the smallest size of a command: its serial, which is unique, and its key.
+// CommandHead is the minimum size of a command, which holds a unique serial number and a key.
 const CommandHead = 9
 
 // ForgedSerial is the serial of commands that no client has written.
 const ForgedSerial = 1 << 60
 
-// Command encodes a write to a key. The value written is the serial; the rest is filled up to size.
+// Command encodes a write to a key. The written value is the serial, and the command is padded to size.
 func Command(serial uint64, key, size int) []byte {
 	b := make([]byte, max(size, CommandHead))
 	binary.LittleEndian.PutUint64(b, serial)

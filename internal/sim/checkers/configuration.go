@@ -25,14 +25,13 @@ func (m *Member) Configuration() *raft.Configuration { return m.Current.inForce(
 // OnDisk returns the configuration that the member would use after a restart.
 func (m *Member) OnDisk() *raft.Configuration { return m.Durable.inForce(m.Durable.Last()) }
 
-// Quorum reports whether a majority of the voters has something and, while joint, a majority of the
-// old voters, too (§6). The code under test has its own implementation, so that a mistake there is
-// not repeated here.
+// Quorum reports whether has is true for a majority of the voters and, in a joint configuration, of the old voters
+// too (§6). It is independent of the code under test, so that a mistake there is not repeated here.
 func Quorum(c *raft.Configuration, has func(raft.PeerID) bool) bool {
 	return Majority(c.Voters, has) && (len(c.Outgoing) == 0 || Majority(c.Outgoing, has))
 }
 
-// Majority reports whether more than half of the list has something.
+// Majority reports whether has is true for more than half of the list.
 func Majority(list []raft.Peer, has func(raft.PeerID) bool) bool {
 	n := 0
 	for i := range list {
@@ -43,9 +42,9 @@ func Majority(list []raft.Peer, has func(raft.PeerID) bool) bool {
 	return 2*n > len(list)
 }
 
-// Overlap reports whether every quorum of a shares a member with every quorum of b. It tries each
-// way to split all members in two: it must never happen that one side is a quorum of a and the
-// other side one of b. A member that lost its directory counts as another member.
+// Overlap reports whether every quorum of a shares a member with every quorum of b. It tries each way to split all
+// members in two: it must never happen that one side is a quorum of a and the other side one of b. A member with a
+// new data directory counts as a different member.
 func Overlap(a, b *raft.Configuration) bool {
 	var all []raft.Incarnation
 	for _, c := range [...]*raft.Configuration{a, b} {
@@ -70,8 +69,8 @@ func Overlap(a, b *raft.Configuration) bool {
 	return true
 }
 
-// as returns a member with the directory that c lists for it, where c is a or b. A configuration
-// lists none until the group has its first leader. Then the other configuration decides.
+// incarnationIn returns the incarnation that c, which is a or b, records for a member. A configuration from before
+// the first leader records none, so the other configuration's is used.
 func as(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
@@ -86,7 +85,7 @@ func as(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	return raft.Incarnation{ID: id, Number: Listed(a, id)}
 }
 
-// settled returns what a joint configuration becomes when the change ends.
+// settled returns the configuration that follows a joint configuration.
 func settled(c *raft.Configuration) *raft.Configuration {
 	if !c.Joint() {
 		return c
@@ -122,14 +121,14 @@ func (h *History) configurations(s *step) {
 			"m%d: %v and the next configuration %v have disjoint quorums", s.m.Index, before, next)
 		h.jointFirst(s, before, next)
 		h.incarnations(s.m, before, next)
-		if !next.SameMembers(before) { // else only the directories that count are different
+		if !next.SameMembers(before) { // otherwise only the incarnations or the metadata have changed
 			h.askedFor(s, before, next)
 		}
 	}
 }
 
-// Uncommitted returns the configurations in a member's log, on disk or not, that may still be
-// committed. None may in a log that contradicts what is committed.
+// Uncommitted returns the configurations in a member's log, durable or not, that may still be committed. It skips a
+// log that conflicts with the committed entries.
 func (h *History) Uncommitted(m *Member) (list []*raft.Configuration) {
 	commit := h.Commit()
 	for _, s := range [...]*Shadow{&m.Current, &m.Durable} {

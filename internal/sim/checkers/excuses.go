@@ -1,46 +1,45 @@
 package checkers
 
-// Excuse is a case in which the simulator or a history demands less than is promised, or
-// holds back a fault. Each is a row of the known limits in docs/ASSUMPTIONS.md, and there are no
-// others: a new one needs its row, so that users learn of it. TestExcusesAreDocumented compares the
-// two lists.
+// Excuse is a case in which the simulator or a history test checks less than the library guarantees, or withholds a
+// fault. Each excuse is a known limit in docs/ASSUMPTIONS.md. A new excuse needs an entry there, so that users learn
+// of it. TestExcusesAreDocumented compares the two lists.
 type Excuse uint8
 
-// The excuses, in the order of that table.
+// The excuses, in the order of the known limits. Each comment names the affected invariants, and what is relaxed.
 const (
-	LostMajority       Excuse = iota // I20, I25: reset.go. No majority of the disks is lost otherwise
-	EarlyLoss                        // no voter fails for good before all first ones know the group
-	SecondFounding                   // a majority of the first voters is never empty at once
-	SecondLife                       // removed members are emptied after a downgrade
-	UnnoticedRollback                // a rolled-back member meets only the leader that can notice it
-	DamagedState                     // I38: such a member is not healthy. Only a minority is damaged
+	LostMajority       Excuse = iota // I20, I25: writes may be lost in a forced recovery; see reset.go
+	EarlyLoss                        // no voter fails for good before all initial voters know the group
+	SecondFounding                   // a majority of the initial voters is never empty at once
+	SecondLife                       // removed members' data is erased after a downgrade
+	UnnoticedRollback                // a rolled-back member reaches only a leader that can notice the rollback
+	DamagedState                     // I38: such a member does not count as healthy, and only a minority is damaged
 	NobodyMayLead                    // I33, I38, I92: one of the healthy voters must be electable
 	WitnessAtLimit                   // I38: a degraded group may refuse commands
-	UnfinishedChange                 // I33, I38: they must be a quorum of the new voters, too
-	StrictMembers                    // I33, I38: and of outdated voters; removed machines keep running
-	StateWithheld                    // I33, I38, I92: the run ends
-	BelievedStranger                 // I39: the hostile machine spares those that would believe it
-	HostileLearner                   // I34, I38, I39: elections, and fewer writes succeed at once
-	HiddenClockJump                  // I24, I43: a machine's clocks are disturbed once at a time
+	UnfinishedChange                 // I33, I38: the healthy members must be a quorum of the new voters too
+	StrictMembers                    // I33, I38: the healthy members must be a quorum of outdated voters too
+	StateWithheld                    // I33, I38, I92: the run ends early
+	BelievedStranger                 // I39: the hostile machine spares the members that would believe it
+	HostileLearner                   // I34, I38, I39: elections may happen, and fewer writes succeed at once
+	HiddenClockJump                  // I24, I43: a machine has one clock disturbance at a time
 	SlowHandover                     // I33, I94: the wait for the highest priority is not counted
-	ForeignPace                      // I33: a run need only keep the bound, not the usual pace
+	ForeignPace                      // I33: a run must meet the convergence bound, but not the usual speed
 	LostResult                       // I42: a repeated command may get no result
-	LateVerdict                      // I50: it may be wrong for a while
+	LateVerdict                      // I50: the health verdict may be wrong for a while
 	LateBeat                         // I34: Host heartbeats don't count for two election timeouts
-	NoSleep                          // I93: the group need not fall silent
-	EarlyCopy                        // I74: the copy starts when all voters know of the move
-	OldMajority                      // I75: one of an earlier release need not stop
-	OlderRecovery                    // I75: the recovery and the leaders since are of this release
-	UnseenReplica                    // histories: a drain may miss a group
-	ManySilent                       // histories: an operator retires the machines that are gone
-	StaleAfterDeletion               // histories: a stale read may be served for a while
-	MissedDeletion                   // histories: an operator retires; what the retired answer is void
-	OtherSide                        // histories: an operator removes such a replica
-	UpgradeUnderWay                  // histories: it is completed before a restore is repeated
+	NoSleep                          // I93: the group need not go to sleep
+	EarlyCopy                        // I74: the copy starts only when all voters know of the move
+	OldMajority                      // I75: an excluded member of an earlier release need not stop
+	OlderRecovery                    // I75: the recovery and all later leaders run this release
+	UnseenReplica                    // history tests: a drain may miss a group
+	ManySilent                       // history tests: an operator retires the machines that are gone
+	StaleAfterDeletion               // history tests: a stale read may be served for a while
+	MissedDeletion                   // history tests: an operator retires processes, whose answers are ignored
+	OtherSide                        // history tests: an operator removes the excluded replica
+	UpgradeUnderWay                  // history tests: the upgrade is completed before a restore is retried
 	Excuses                          // the number of excuses
 )
 
-// String returns the name of the excuse's row.
+// String returns the title of the excuse's known limit in docs/ASSUMPTIONS.md.
 func (e Excuse) String() string {
 	return [Excuses]string{
 		LostMajority:       "A majority loses its data",
@@ -75,7 +74,7 @@ func (e Excuse) String() string {
 	}[e]
 }
 
-// Excuse returns applies, and notes if it is true that the run has used the excuse.
+// Excuse returns applies. If applies is true, it records that the run has used the excuse.
 func (h *History) Excuse(e Excuse, applies bool) bool {
 	h.Excused[e] = h.Excused[e] || applies
 	return applies

@@ -12,49 +12,71 @@ import (
 
 // Member is what the history knows of one member.
 type Member struct {
-	Index   int
-	ID      raft.PeerID
-	Life    uint64      // rises with each boot and each crash
-	Current Shadow      // term, vote and log as of the last write that it asked for
-	Durable Shadow      // as of the last write that is known to be on its disk
-	Status  core.Status // as of the last look
+	Index int
+	ID    raft.PeerID
+	// Life identifies the member's current start. It rises with each boot and each crash.
+	Life uint64
+	// Current is the term, vote and log after the last write that the member requested.
+	Current Shadow
+	// Durable is the same state after the last write that is known to be on disk.
+	Durable Shadow
+	// Status is the member's status after its last observed step.
+	Status core.Status
 
-	Witness       bool // it was started as one, with its present directory
+	// Witness is set if the member was started as a witness on its current data directory.
+	Witness       bool
 	witnessReport witnessReport
 
-	Hostile     bool                    // it sends what it likes
-	OtherPeers  bool                    // it was once started with other first peers
-	startedAs   uint64                  // its incarnation at its start
-	proposed    int64                   // bytes of commands, in this step
-	mostPending int64                   // in its last step, see step.mostPending
-	ShortOfRoom bool                    // its log was, at some time in this step
-	replies     []*message.ProposeReply // the last ones that it sent
-	refusals    [256]bool               // the reasons in replies since it last had no command pending
-	proposals   proposals
+	// Hostile is set if the machine sends forged messages.
+	Hostile bool
+	// OtherPeers is set if the member was ever started with a different initial peer list.
+	OtherPeers bool
+	// startedAs is the member's incarnation at its last start.
+	startedAs uint64
+	// proposed is the size of the commands that were proposed in this step.
+	proposed int64
+	// mostPending is the result of step.mostPending for the last step.
+	mostPending int64
+	// ShortOfRoom is set if the log's free space was limited at some time in this step.
+	ShortOfRoom bool
+	// replies holds the member's last replies to forwarded commands.
+	replies []*message.ProposeReply
+	// refusals marks the refusal reasons that the member has received since it last had no command pending.
+	refusals  [256]bool
+	proposals proposals
 
-	ballot         ballots
-	proved         proof
-	heartbeat      heartbeat
-	newestSnapshot raft.Index   // on its disk
-	snapshots      []raft.LogID // on its disk, by their last entries
+	ballot    ballots
+	proved    proof
+	heartbeat heartbeat
+	// newestSnapshot is the index of the newest snapshot on disk, and snapshots holds the last entry of each
+	// snapshot.
+	newestSnapshot raft.Index
+	snapshots      []raft.LogID
 
-	removed []removedPeer // by it as leader
-	// blockingLife is the last life in which an electable voter with a shorter log asked for its vote.
+	// removed lists the peers that the member has removed as leader.
+	removed []removedPeer
+	// blockingLife is the last Life in which an electable voter with a shorter log asked for the member's pre-vote.
 	blockingLife uint64
-	grantedAt    time.Duration // when an electable voter last granted it a pre-vote
-	openRequests []*Request    // of this life, not answered
-	// transferStates has its state before each request for a transfer, in this step.
+	// grantedAt is when an electable voter last granted the member a pre-vote.
+	grantedAt time.Duration
+	// openRequests holds the unanswered admin requests since the member's start.
+	openRequests []*Request
+	// transferStates holds the member's state before each transfer request in this step.
 	transferStates []transferState
 
-	LongestTimeout time.Duration // the longest election timeout that Tune has set in this life
+	// LongestTimeout is the longest election timeout that Tune has set since the member's start.
+	LongestTimeout time.Duration
 	told           toldLeads
 
-	Suspended time.Duration // how long its machine was, and its monotonic clock stood still
+	// Suspended is the total time for which the machine was suspended, with its monotonic clock stopped.
+	Suspended time.Duration
 	// HoldsLease reports whether a user of this member would find a lease now.
 	HoldsLease func() bool
-	Tenure     bool // it does what only the leader may do, as long as it holds a lease
+	// Tenure is set while the member does leader-only work. The work counts only while the member holds a lease.
+	Tenure bool
 
-	former []*Member // as it was with each directory that it lost
+	// former holds the member's final state on each data directory that it has lost.
+	former []*Member
 }
 
 // NewMember returns a member of which nothing is known yet.
@@ -64,43 +86,51 @@ func NewMember(index int, id raft.PeerID) *Member {
 	}}
 }
 
-// History is what really happened. Members only add to it by what they do.
+// History records what really happened in a run. It is built from the members' actions, and they can't rewrite it.
 type History struct {
-	Elections int // won
-	Writes    int // acknowledged
-	Reads     int // served
+	Elections int // elections won
+	Writes    int // writes acknowledged
+	Reads     int // reads served
 	Outcomes  [Fates]int
 	Excused   [Excuses]bool
 
-	ReadsAtOnce int // read indexes that a follower's question has confirmed, without a round
+	// ReadsAtOnce counts the read indexes that a follower's request confirmed without a heartbeat round.
+	ReadsAtOnce int
 
-	// These are set by who runs the cluster.
+	// The code that runs the cluster sets these fields.
 	Now       time.Duration
 	Results   Results
-	Databases bool // some state machines keep their state themselves
+	Databases bool // some state machines persist their own state
 	Witnesses bool // some machines are witnesses
 
-	absent     []raft.PeerID        // the machines that some committed configuration lacks
-	forgetful  []raft.Incarnation   // the directories that have lost what they may have acknowledged
-	requests   []*Request           // by id - 1
-	calls      []*Call              // by number - 1
-	targets    []raft.Configuration // the configurations that somebody asked for
+	// absent lists the machines that some committed configuration lacks.
+	absent []raft.PeerID
+	// forgetful lists the incarnations that have lost entries which they may have acknowledged.
+	forgetful []raft.Incarnation
+	requests  []*Request // indexed by ID - 1
+	calls     []*Call    // indexed by number - 1
+	// targets lists the configurations that callers have requested.
+	targets    []raft.Configuration
 	members    []*Member
 	limits     core.Options
 	valueBytes int
-	ops        []*Op                     // by serial - 1
-	leaders    map[raft.Term]*leadership // looked up, never ranged over
-	newestTerm raft.Term                 // the highest that had a leader
-	chains     map[raft.LogID]uint64     // of every entry that was ever appended anywhere
-	committed  []commitment              // of index i+1
-	floor      []raft.Index              // by key: the oldest write that a new read may return
-	restores   restores
-	visits     visits
-	reset      *reset // the last one; nil: none
+	ops        []*Op                     // indexed by serial - 1
+	leaders    map[raft.Term]*leadership // never ranged over
+	// newestTerm is the highest term that had a leader.
+	newestTerm raft.Term
+	// chains holds the log hash at every entry that was ever appended anywhere.
+	chains    map[raft.LogID]uint64
+	committed []commitment // committed[i] is the entry at index i+1
+	// floor holds, for each key, the index of the oldest write that a new read may return.
+	floor    []raft.Index
+	restores restores
+	visits   visits
+	// reset is the last forced recovery, or nil.
+	reset *reset
 }
 
-// New returns the history of a cluster that was not started yet. Commands have up to valueBytes
-// bytes and write that many keys.
+// New returns the history of a cluster that has not started yet. Commands have up to valueBytes bytes, and write to
+// the given number of keys.
 func New(members []*Member, limits core.Options, valueBytes, keys int) *History {
 	return &History{
 		members: members, limits: limits, valueBytes: valueBytes,
@@ -133,10 +163,12 @@ func (h *History) fail(invariant, format string, args ...any) {
 
 // leadership is the leader of one term and its log.
 type leadership struct {
-	m      *Member
-	life   uint64
-	first  raft.Index // of its entries; 0: none yet
-	chains []uint64   // of index i+1
+	m    *Member
+	life uint64
+	// first is the index of the leader's first own entry, or 0 before it has one.
+	first raft.Index
+	// chains[i] is the hash of the leader's log up to index i+1.
+	chains []uint64
 	rounds rounds
 }
 
@@ -152,21 +184,26 @@ func (l *leadership) chain(i raft.Index) uint64 {
 type commitment struct {
 	slot
 	leaderTerm raft.Term
-	effect     raft.Index // where the command of a session took effect; 0: nowhere
-	inSession  bool       // that session had not expired
-	latest     time.Time  // of this entry and of all before it
-	at         time.Duration
+	// effect is the index at which a session command took effect, or 0 if it did not.
+	effect raft.Index
+	// inSession is set if the command's session had not expired.
+	inSession bool
+	// latest is the latest timestamp of this entry and all entries before it.
+	latest time.Time
+	at     time.Duration
 }
 
 // step is what a member did between two calls of Observe.
 type step struct {
-	m           *Member
-	out         *core.Output
-	received    []*raft.Message
-	singleInput bool // nothing else happened to the member in this step
+	m        *Member
+	out      *core.Output
+	received []*raft.Message
+	// singleInput is set if the member had exactly one input in this step.
+	singleInput bool
 	before      core.Status
 	after       core.Status
-	config      *raft.Configuration // in force before the step
+	// config is the member's configuration before the step.
+	config *raft.Configuration
 }
 
 // leads reports whether the member led the same term before and after the step.
@@ -242,8 +279,8 @@ func (h *History) Durable(m *Member, w *logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Recovered checks what a member's store holds after a restart. The writes in maybe were in flight
-// when the member went down.
+// Recovered checks the content of a member's store after a restart. The writes in maybe were in flight when the
+// member went down.
 func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.recoveryIsPrefix(m, got, maybe)
 	got.reset = m.Durable.reset
@@ -262,7 +299,7 @@ func (h *History) Ended(group []*Member, back []Shadow, applied []raft.Index, st
 	h.allAnswered(group)
 }
 
-// commits runs the checkers on a commit index that has moved.
+// commits runs the checkers on a member whose commit index has advanced.
 func (h *History) commits(s *step) {
 	i := s.out.Committed
 	h.Check(i >= s.before.Committed, "I8 state machine safety",

@@ -32,8 +32,8 @@ func (h *History) electionSafety(s *step) {
 	}
 }
 
-// ledBriefly records a leader that won a term and lost it again within one step of several inputs.
-// Nobody has seen it lead, but its first heartbeats leave, and members rightly follow it.
+// ledBriefly records a leader that won a term and lost it again within one step with several inputs. Its status never
+// showed it as leader, but its first heartbeats are sent, and members rightly follow it.
 func (h *History) ledBriefly(s *step) {
 	for i := range s.out.Messages {
 		msg := &s.out.Messages[i]

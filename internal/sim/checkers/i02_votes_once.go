@@ -40,10 +40,11 @@ func (h *History) votesOnce(m *Member, msg *raft.Message) {
 	m.ballot.announced[msg.Term] = candidate
 }
 
-// ballots are the votes that a member gave: the candidate by term, as its disk has it and as the
-// member announced it.
+// ballots records the candidate that a member voted for in each term, both as stored on disk and as announced in
+// messages.
 type ballots struct {
-	onDisk    map[raft.Term]raft.PeerID // looked up, never ranged over
+	onDisk    map[raft.Term]raft.PeerID // never ranged over
 	announced map[raft.Term]raft.PeerID
-	hard      raft.HardState // durable, as of the last look
+	// hard is the durable hard state at the last check.
+	hard raft.HardState
 }

@@ -18,7 +18,7 @@ func (h *History) followerCommit(s *step) {
 	if s.m.proved.term != s.after.Term {
 		s.m.proved = proof{term: s.after.Term}
 	}
-	if r := s.out.Restore; r != nil { // covers only committed entries, which the leader has (§5.4)
+	if r := s.out.Restore; r != nil { // a snapshot covers only committed entries, which the leader has (§5.4)
 		allowed = max(allowed, r.Last.Index)
 	}
 	for _, msg := range s.received {
@@ -45,7 +45,7 @@ func (h *History) followerCommit(s *step) {
 		"m%d commits %d, its leader has proved only %d", s.m.Index, s.after.Committed, allowed)
 }
 
-// proof is how far the leader of a term has shown a member that their logs agree.
+// proof is the index up to which the leader of a term has proven to a member that their logs match.
 type proof struct {
 	term raft.Term
 	upTo raft.Index

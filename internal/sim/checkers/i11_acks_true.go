@@ -8,10 +8,9 @@ import (
 // acksTrue is I11 (§5.3, §7): a member that acknowledges an index to a leader has exactly the
 // leader's entries up to that index, on its disk.
 //
-// The leader counts these acknowledgements to commit, so I6 rests on them. Each is compared with
-// the leader's recorded log and with the disk of the member at the moment when the message leaves.
-// An index that a heartbeat reply reports as received, not as matched, needs no disk: the member
-// must only have been given those entries.
+// The leader counts these acknowledgements to commit, so I6 depends on them. Each is compared with the leader's
+// recorded log and with the disk of the member at the moment when the message leaves. An index that a heartbeat reply
+// reports as received, not as matched, needs no disk: the member must only have been given those entries.
 func (h *History) acksTrue(m *Member, msg *raft.Message) {
 	l := h.leaders[msg.Term]
 	switch b := msg.Body.(type) {
@@ -26,7 +25,7 @@ func (h *History) acksTrue(m *Member, msg *raft.Message) {
 			h.ackTrue(m, l, b.Match, msg.Term)
 		}
 	case *message.HeartbeatReply:
-		if b.Received > 0 && msg.Term == m.Current.Hard.Term { // later the log may have changed
+		if b.Received > 0 && msg.Term == m.Current.Hard.Term { // in a later term the log may have changed
 			given := b.Received <= m.Current.Last()
 			h.Check(l != nil && given && m.Current.chain(b.Received) == l.chain(b.Received),
 				"I11 acks tell the truth",

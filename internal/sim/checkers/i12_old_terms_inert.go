@@ -22,12 +22,12 @@ func (h *History) oldTermInert(s *step) {
 		return
 	}
 	switch s.received[0].Body.(type) {
-	case *message.Located, *message.Members: // these say where a member is, in any term
+	case *message.Located, *message.Members: // these messages belong to no term
 		return
 	}
 	a, b := &s.before, &s.after
 	if s.leads() && a.Configuration.Life == 0 && b.Configuration.Life != 0 {
-		return // a message of any term says what its sender understands
+		return // a message of any term reveals its sender's revision, which may let the group get a life ID
 	}
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
 		a.Committed == b.Committed &&

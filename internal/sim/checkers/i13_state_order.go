@@ -14,8 +14,7 @@ func (h *History) stateOrder(s *step) {
 		"m%d: snapshot %d first %d applied %d committed %d durable %d last %d", s.m.Index, snap, a.First,
 		a.Applied, a.Committed, a.Durable, a.Last.Index)
 	log := s.m.Current.chain(a.Durable)
-	// A damaged snapshot still counts for what was promised before, see
-	// internal/core/damaged_snapshot.go.
+	// Entries that only a damaged snapshot covered still count as durable; see internal/core/damaged_snapshot.go.
 	h.Check(a.LacksState || h.durableChain(s.m, a.Durable) == log ||
 		s.m.Durable.chain(a.Durable) == log, "I13 state order",
 		"m%d counts %d as durable, its disk does not hold that", s.m.Index, a.Durable)

@@ -28,7 +28,7 @@ func (h *History) jointFirst(s *step, before, next *raft.Configuration) {
 	}
 }
 
-// elected is the second part: elections require separate majorities from both the old and the new
+// elected is the second part of I17: elections require separate majorities from both the old and the new
 // configuration.
 //
 // The checker counts the votes that were announced, not those that the new leader says it has got.

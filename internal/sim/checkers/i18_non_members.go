@@ -44,7 +44,7 @@ func (h *History) nonMembers(s *step) {
 		msg := &s.out.Messages[i]
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			// A voter whose directory is not listed asks to be listed, not for a vote.
+			// A voter with an unrecorded incarnation sends a pre-vote with an empty log to prompt an interim leader.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
 			newest := s.m.Configuration()
@@ -63,13 +63,15 @@ func (h *History) nonMembers(s *step) {
 // removedPeer is a peer that the leader has removed. The leader may write to it for a while, so
 // that it learns of its removal.
 type removedPeer struct {
-	id      raft.PeerID
-	since   time.Duration // when no change was seen to be pending any longer; 0: one is
-	expired bool          // the leader must no longer write to it
+	id raft.PeerID
+	// since is when the last membership change stopped being pending.
+	since time.Duration
+	// expired is set once the leader must no longer send to the peer.
+	expired bool
 }
 
-// noteNeeded notes whether the member keeps another, electable voter from being elected, because
-// its own log is longer, or whether such a voter would vote for it.
+// noteNeeded records the two signs that the member is needed as an interim leader: its longer log blocks an electable
+// voter, or such a voter grants it a pre-vote.
 func (h *History) noteNeeded(s *step) {
 	for _, msg := range s.received {
 		if !mayLead(s.config, msg.From) {
@@ -88,8 +90,8 @@ func (h *History) noteNeeded(s *step) {
 	}
 }
 
-// needed reports whether a member has a reason to stand in for an electable voter. A grant counts
-// for up to eleven election timeouts in a Host that lags, on a clock that may be slow.
+// needed reports whether a member has a reason to campaign as an interim leader. In an overloaded Host a granted
+// pre-vote counts for up to eleven election timeouts, on a clock that may be slow.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
 		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)
@@ -105,7 +107,7 @@ func mayLead(c *raft.Configuration, id raft.PeerID) bool {
 	return c.IsVoter(id) && p.Priority > raft.NeverLeader
 }
 
-// mayWrite reports whether a leader has a reason to write to a peer.
+// mayWrite reports whether a leader may send entries or heartbeats to a peer.
 func (s *step) mayWrite(to raft.PeerID) bool {
 	for _, c := range []*raft.Configuration{
 		s.config, s.m.Configuration(), s.before.Changing, s.after.Changing,
@@ -145,8 +147,9 @@ func (s *step) noteRemoved() {
 	}
 }
 
-// expireRemoved marks removed peers whose time is up. The time begins when the removal is known to
-// be committed, and anew with each later change, because a leader releases nobody in the meantime.
+// expireRemoved marks the removed peers that the leader must no longer contact. The grace period begins when the
+// removal is known to be committed. It restarts with each later change, because a leader drops no removed peer while
+// a change is pending.
 func (h *History) expireRemoved(s *step) {
 	if !s.leads() {
 		s.m.removed = nil

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Returned checks what the user is told. After a success the change is committed, or the new leader
-// has led. After an error of known outcome nothing was changed, and nothing will be.
+// Returned checks the result of a user's call. After a success, the change must be committed, or the new leader must
+// have led. After an error with a known outcome, nothing may have changed, and nothing may change later.
 func (h *History) Returned(c *Call, conf *raft.Configuration, to raft.PeerID, err error,
 	unknown bool,
 ) {
@@ -45,7 +45,7 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 		wanted = wanted || r.call == nil || !slices.ContainsFunc(r.call.changes, h.isCommitted)
 		a.sole = a.sole && r.call == waiting[0].call
 	}
-	// A leader that was paused may not know its successor yet. What it appends is never committed.
+	// A paused leader may not know of its successor yet. The entries that it appends are never committed.
 	deposed := h.Commit() > 0 && h.committed[h.Commit()-1].leaderTerm > s.after.Term
 	h.Check(wanted || deposed || len(waiting) == 0, "I19 changes are made once",
 		"m%d appends %v for a call that was already carried out", s.m.Index, next)
@@ -56,34 +56,39 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 	}
 }
 
-// Call is what a user asks of any member. That member asks the leader, whoever it is and as often
-// as it takes. Each leader that accepts the call has a [Request] for it.
+// Call is a user's membership change or leadership transfer, made on any member. That member forwards it to the
+// current leader, and retries as needed. Each leader that accepts the call has a [Request] for it.
 type Call struct {
 	Number   uint64
-	Edits    []message.Edit // of a change
+	Edits    []message.Edit
 	Transfer bool
-	To       raft.PeerID // the target of a transfer; empty: the leader chooses
-	Term     raft.Term   // the member's term when its user called
+	// To is the target of a transfer. If it is empty, the leader chooses.
+	To raft.PeerID
+	// Term is the member's term when the user called.
+	Term raft.Term
 
-	changes []appended // the configurations that leaders have appended for it
-	refused bool       // its user was told that it had no effect and will have none
+	// changes lists the configurations that leaders have appended for the call.
+	changes []appended
+	// refused is set if the user was told that the call had no effect, and will have none.
+	refused bool
 }
 
 // appended is a configuration in the log of a leader.
 type appended struct {
 	index raft.Index
 	chain uint64
-	sole  bool // no other call wanted it, too
+	// sole is set if only one call requested this configuration.
+	sole bool
 }
 
-// Call notes what a user asks of a member now.
+// Call records a user's call on a member.
 func (h *History) Call(c *Call, now *core.Status) {
 	h.calls = append(h.calls, c)
 	c.Number, c.Term = uint64(len(h.calls)), now.Term
 }
 
-// Accepted notes that a leader begins a request for a call. It checks that the member which
-// forwarded it is a voter here (I18).
+// Accepted records that a leader has accepted request r for call c. It checks that the forwarding member is a voter
+// in the leader's configuration (I18).
 func (h *History) Accepted(r *Request, c *Call, from raft.PeerID, now *core.Status) {
 	h.Check(from == "" || now.Configuration.IsVoter(from), "I18 non-members",
 		"m%d accepts a request of %s, which has no vote in %v", r.Member.Index, from, &now.Configuration)

@@ -33,7 +33,7 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 		}
 	}
 	if len(waiting) == 0 {
-		waiting = all // answered in the same step
+		waiting = all // the requests were answered in this same step
 	}
 	for _, r := range waiting {
 		r.appended = true
@@ -46,22 +46,29 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 
 // Request is a membership change or a transfer of leadership that a member was asked for.
 type Request struct {
-	ID       uint64
-	Member   *Member
-	Life     uint64 // of the member when it was asked
+	ID     uint64
+	Member *Member
+	// Life is the member's Life when it received the request.
+	Life     uint64
 	Transfer bool
-	To       raft.PeerID        // the target of a transfer; empty: the leader chooses
-	Target   raft.Configuration // of a change: the configuration that is to result
-	IfIndex  raft.Index         // the configuration that is to be changed; 0: any
-	Term     raft.Term          // the member's term when it was asked
-	Led      bool               // whether it led then
+	// To is the target of a transfer. If it is empty, the leader chooses.
+	To raft.PeerID
+	// Target is the configuration that a change should produce.
+	Target raft.Configuration
+	// IfIndex, if nonzero, is the index of the configuration that the change applies to.
+	IfIndex raft.Index
+	// Term is the member's term when it received the request, and Led is set if it was the leader then.
+	Term     raft.Term
+	Led      bool
 	Answered bool
-	Err      error // of the answer
-	appended bool  // a configuration was appended for it
-	call     *Call // nil: the member was asked directly
+	Err      error
+	// appended is set once a configuration was appended for the request.
+	appended bool
+	// call is the user's call, or nil if the simulator asked the member directly.
+	call *Call
 }
 
-// Ask notes a change that a member is asked for now, based on the configuration that it has.
+// Ask records a request for a membership change, based on the member's current configuration.
 func (h *History) Ask(m *Member, now *core.Status, edits []message.Edit) *Request {
 	r := h.newRequest(m, now)
 	if target, err := message.ApplyEdits(&now.Configuration, edits); err == nil {
@@ -71,7 +78,7 @@ func (h *History) Ask(m *Member, now *core.Status, edits []message.Edit) *Reques
 	return r
 }
 
-// AskTransfer notes a transfer of leadership that a member is asked for now.
+// AskTransfer records a request for a leadership transfer.
 func (h *History) AskTransfer(m *Member, now *core.Status, to raft.PeerID) *Request {
 	r := h.newRequest(m, now)
 	r.Transfer, r.To = true, to
@@ -79,7 +86,7 @@ func (h *History) AskTransfer(m *Member, now *core.Status, to raft.PeerID) *Requ
 	return r
 }
 
-// newRequest records a request and drops those of earlier lives.
+// newRequest records a request, and drops the open requests from before the member's last start.
 func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	r := &Request{Member: m, Life: m.Life, Term: now.Term, Led: now.Role == core.Leader}
 	h.requests = append(h.requests, r)
@@ -90,8 +97,8 @@ func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	return r
 }
 
-// Founded notes the first configuration. It is the first entry of members that others may join: no
-// leader has appended it, and nobody asked for it.
+// Founded records the initial configuration. It is the first log entry of the initial voters, which no leader has
+// appended and no caller has requested.
 func (h *History) Founded(m *Member) {
 	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
 	h.targets = append(h.targets, m.OnDisk().Clone())
@@ -112,9 +119,9 @@ func (h *History) wanted(c *raft.Configuration) bool {
 	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
 }
 
-// once checks a change that names the configuration to be changed: no other configuration may have
-// been in force since. New leaders repeat the configuration in force, which does not count. A
-// different one counts even if it was undone later: its callers were told that it took effect.
+// checkIfIndex checks a change that names the configuration to be changed: the membership must not have changed
+// since. Copies that new leaders append don't count. A change that was later reverted does count, because its callers
+// were told that it took effect.
 func (h *History) once(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
@@ -216,8 +223,8 @@ func (h *History) handsOver(s *step) {
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
-	// One step may call a transfer off, append commands, and begin another to the same voter. Only a
-	// request does that, so the step is checked in parts, from one request to the next.
+	// One step may cancel a transfer, append commands, and begin another transfer to the same voter. Only a request
+	// can do that, so the step is checked in parts, from one request to the next.
 	from, rest := transferStateOf(&s.before), append(s.m.transferStates, transferStateOf(&s.after))
 	s.m.transferStates = nil
 	for _, until := range rest {
@@ -231,7 +238,7 @@ func (h *History) handsOver(s *step) {
 
 // transferState is the target of a member's transfer at one moment, and the end of its log.
 type transferState struct {
-	to   raft.PeerID // empty: there is none
+	to   raft.PeerID // empty if there is no transfer
 	last raft.Index
 }
 
@@ -239,8 +246,7 @@ func transferStateOf(s *core.Status) transferState {
 	return transferState{s.Transferring, s.Last.Index}
 }
 
-// hasCommand reports whether one of the entries after the first index, and up to the second, is a
-// command.
+// hasCommand reports whether entries has a command with an index in (after, upTo].
 func hasCommand(entries []raft.Entry, after, upTo raft.Index) bool {
 	return slices.ContainsFunc(entries, func(e raft.Entry) bool {
 		return e.Kind == raft.EntryCommand && after < e.Index && e.Index <= upTo

@@ -16,8 +16,8 @@ const (
 	repliesKept = 512
 )
 
-// forwarded notes the commands that a member sends to its leader. Only of those it may report later
-// that the outcome is unknown.
+// forwarded records the commands that a member forwards to its leader. Only those commands may later be reported with
+// an unknown outcome.
 func (h *History) forwarded(msg *raft.Message) {
 	b, ok := msg.Body.(*message.Propose)
 	if !ok {
@@ -61,15 +61,15 @@ func (h *History) refusedForAReason(s *step) {
 	}
 }
 
-// changesLeader reports whether the member's role, leader or term changed in the step. A member
-// that gives up an uncommitted life of the group forgets its leader, too, and follows it anew.
+// changesLeader reports whether the member's role, leader or term changed in the step. A member that drops an
+// uncommitted life ID also forgets its leader, and then follows it anew.
 func (s *step) changesLeader() bool {
 	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
 	return s.before.Situation != s.after.Situation || dropsLife
 }
 
-// lacksLeader reports whether the member had no leader at some time in the step. It forgets one
-// that refuses a read, and an older message may have it follow that one again.
+// lacksLeader reports whether the member had no leader at some time in the step. A member forgets a leader that
+// refuses a read, and a delayed message may make it follow that leader again.
 func (s *step) lacksLeader() bool {
 	refusesRead := func(msg *raft.Message) bool {
 		b, ok := msg.Body.(*message.ReadIndexReply)
@@ -81,7 +81,7 @@ func (s *step) lacksLeader() bool {
 // mostPending bounds the bytes of commands that were pending at any time in the step.
 func (s *step) mostPending() int64 {
 	most := s.before.PendingBytes + s.m.proposed
-	for i := range s.out.Write.Entries { // a leader's may have been forwarded to it
+	for i := range s.out.Write.Entries { // a leader's entries may include forwarded commands
 		if s.before.Role == core.Leader || s.after.Role == core.Leader {
 			most += int64(s.out.Write.Entries[i].FrameBytes())
 		}
@@ -89,7 +89,7 @@ func (s *step) mostPending() int64 {
 	return max(most, s.after.PendingBytes)
 }
 
-// mostReads does that for reads. Each message may have brought one.
+// mostReads bounds the number of reads that were pending at any time in the step. Each message may have added one.
 func (s *step) mostReads() int {
 	if s.singleInput {
 		return max(s.before.PendingReads, s.after.PendingReads)
@@ -104,7 +104,7 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
 		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
 	case errors.Is(err, raft.ErrBusy):
-		return h.full(s.m.mostPending, 0) // that has the command itself
+		return h.full(s.m.mostPending, 0) // mostPending already includes this command
 	case errors.Is(err, raft.ErrNotAllowed):
 		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
 	case errors.Is(err, raft.ErrDiskFull):
@@ -115,7 +115,7 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
 	case errors.Is(err, raft.ErrTransferring):
 		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
-			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()) // it began and ended
+			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()) // a transfer began and ended within the step
 	case errors.Is(err, raft.ErrTooLarge):
 		return o.Bytes > h.limits.MaxCommandBytes
 	case errors.Is(err, raft.ErrTermChanged):
@@ -131,8 +131,8 @@ func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// noteRefusals notes why the leader has refused forwarded commands, and reports whether it has
-// replied in this step. A reply may release later ones, which had overtaken it.
+// noteRefusals records why the leader has refused forwarded commands, and reports whether a reply arrived in this
+// step. A reply may release later replies that had overtaken it.
 func (s *step) noteRefusals() (replied bool) {
 	if s.before.PendingBytes == 0 {
 		clear(s.m.refusals[:])
@@ -148,8 +148,8 @@ func (s *step) noteRefusals() (replied bool) {
 	return replied
 }
 
-// busyIsTrue checks a leader that refuses forwarded commands because it is busy: it is, or was when
-// it first said so.
+// busyIsTrue checks that a leader which refuses forwarded commands as busy really is busy, or was when it first sent
+// that reply.
 func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.ProposeReply)
 	if !ok || m.Status.Term != msg.Term || slices.Contains(m.replies, b) {

@@ -11,11 +11,10 @@ import (
 // readQuorum is the reason for I23 (thesis §6.4): before it answers a read, a leader makes sure
 // that it has not been superseded, by hearing from a majority.
 //
-// A stale read needs a second leader at the right moment, so [History.Served] seldom sees a wrong
-// quorum. This checker sees it in every answer that a follower gets without a lease. A voter counts
-// if its listed directory has answered a round that was first sent after the question. The follower
-// that asks counts by its question, unless its directory was rolled back behind what the leader
-// knows it to have acknowledged.
+// A stale read needs a second leader at the right moment, so [History.Served] seldom detects a wrong quorum. This
+// checker tests every read index that a follower gets without a lease. A voter counts if its recorded incarnation has
+// answered a round that was first sent after the request. The requesting follower counts through its request, unless
+// it was rolled back behind the index that it acknowledged to the leader.
 func (h *History) readQuorum(s *step) {
 	for _, msg := range s.received {
 		b, ok := msg.Body.(*message.HeartbeatReply)
@@ -44,14 +43,14 @@ func (h *History) readQuorum(s *step) {
 	}
 }
 
-// rounds is what a leader has been told by its followers.
+// rounds records a leader's heartbeat rounds, and the replies and read index requests of its followers.
 type rounds struct {
-	sent      uint64 // the newest round of heartbeats
+	sent      uint64 // the newest round sent
 	answers   []roundAnswer
-	questions map[questionID]question // looked up, never ranged over
+	questions map[questionID]question // never ranged over
 }
 
-// roundAnswer is the newest round that a directory has answered.
+// roundAnswer is the newest round that one incarnation of a follower has answered.
 type roundAnswer struct {
 	from  raft.Incarnation
 	round uint64
@@ -62,10 +61,10 @@ type questionID struct {
 	id   uint64
 }
 
-// question is a request for a read index, as things were when it was first sent.
+// readRequest records the state when a follower first sent a read index request.
 type question struct {
 	from  raft.Incarnation
-	last  raft.Index // of the follower's log
+	last  raft.Index // the follower's last index
 	after uint64     // the leader's newest round
 }
 
@@ -87,12 +86,12 @@ func (r *rounds) noteQuestion(m *Member, id uint64) {
 	}
 }
 
-// confirmed checks that a quorum stands behind the answer to a question, by the configuration
-// before the step or by the one after it.
+// confirmed checks that a quorum confirmed the reply to a read index request, in the configuration before or after
+// the step.
 func (h *History) confirmed(s *step, r *rounds, q question) {
 	quorum := func(c *raft.Configuration, withAsker bool) bool {
 		return Quorum(c, func(id raft.PeerID) bool {
-			listed := func(n raft.Incarnation) bool { // it may have moved since
+			listed := func(n raft.Incarnation) bool { // a move may have changed the incarnation since
 				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
 			}
 			answered := func(a roundAnswer) bool { return a.round > q.after && listed(a.from) }
@@ -114,7 +113,7 @@ func (h *History) confirmed(s *step, r *rounds, q question) {
 	h.ReadsAtOnce++
 }
 
-// matchOf returns what a leader knows a directory to have acknowledged.
+// matchOf returns the leader's match index for one incarnation of a follower.
 func matchOf(leader *core.Status, of raft.Incarnation) raft.Index {
 	for i := range leader.Peers {
 		if p := &leader.Peers[i]; p.ID == of.ID && p.Incarnation == of.Number {

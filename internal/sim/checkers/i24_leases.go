@@ -1,12 +1,10 @@
 package checkers
 
-// leases is I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later
-// term. A member that stood still may learn late that it has won an earlier one. That has no
-// effect.
+// leases is I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later term. A paused member
+// may learn late that it has won an earlier term, which is harmless.
 //
-// Whether a member holds one is asked as its own users would ask: by what it has published, and by
-// its own clocks. A member that is paused or suspended has published nothing new, but its clocks
-// have moved on.
+// The checker tests for a lease as the member's users would, with the published state and the member's own clocks. A
+// paused or suspended member has published nothing new, but its clocks have moved on.
 func (h *History) leases(s *step) {
 	const name = "I24 leases"
 	if s.becomesLeader() {

@@ -27,7 +27,7 @@ type Cell struct {
 type State struct {
 	Hash     uint64
 	Cells    []Cell
-	sessions sessions // only of the checker's own states
+	sessions sessions // set only in the states that the checker computes
 }
 
 // Apply carries out a command. It writes to no cell if the key is [SessionKey].

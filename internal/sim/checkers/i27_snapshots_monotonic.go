@@ -30,7 +30,7 @@ func (h *History) snapshotsMonotonic(s *step) {
 	if r := s.out.Restore; r != nil {
 		h.Check(slices.Contains(s.m.snapshots, r.Last), name,
 			"m%d restores a snapshot at %v, which it does not have", s.m.Index, r.Last)
-		// A damaged snapshot covered what the state lacks.
+		// The member may restore an older snapshot to replace a damaged one.
 		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
 		h.Check(lacked || r.Last.Index > a.Committed &&
 			r.Configuration.Index >= h.configurationAt(a.Committed), name,
@@ -55,8 +55,7 @@ func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 // SnapshotRecovered checks the newest snapshot that a member finds after a restart. It must be at
 // least as new as any that was durable, and the log must begin at or before the entry after it.
 //
-// A damaged snapshot is passed over, and the member then lacks state. Its log may still be reset to
-// the snapshot that was passed over.
+// A damaged snapshot is skipped, and the member then lacks state. Its log may still be reset to the skipped snapshot.
 func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
 	i := meta.Last.Index
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",

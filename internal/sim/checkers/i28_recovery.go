@@ -57,7 +57,7 @@ func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Wri
 		len(maybe))
 }
 
-// Shadow returns the shadow of a log that begins after base, a committed entry.
+// Shadow returns the checker's copy of a log that begins after base, which must be committed.
 func (h *History) Shadow(m *Member, hard raft.HardState, base raft.LogID) Shadow {
 	s := Shadow{Hard: hard}
 	h.Check(base.Index <= h.Commit() &&

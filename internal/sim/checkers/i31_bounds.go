@@ -30,8 +30,8 @@ func (h *History) bounds(s *step) {
 	}
 }
 
-// Remembers is the part of I31 about what a member remembers of others. Every table is bounded by
-// the number of machines, however often they come and go, and whatever they send.
+// Remembers is the part of I31 about a member's records of its peers. Every table is bounded by the number of
+// machines, however often they come and go, and whatever they send.
 func (h *History) Remembers(m *Member, z core.Sizes) {
 	n := len(h.members)
 	// A leader may fill a second window if a disk hangs while the member installs a snapshot.

@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// heartbeat is the last one that a member got from a leader that wants to stay; zero: none.
+// heartbeat is the last heartbeat that a member received from a leader that is not blocked. It is zero if there is
+// none.
 type heartbeat struct {
 	life uint64
 	term raft.Term
@@ -19,7 +20,7 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // it lacks the life
+	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // the heartbeat lacks the life ID, so the member may refuse it
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
 	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:
@@ -27,7 +28,7 @@ func (h *History) Hears(m *Member, msg *raft.Message) {
 	}
 }
 
-// HearsHost records a Host heartbeat that stands in for a heartbeat of the member's leader.
+// HearsHost records a Host heartbeat that counts as a heartbeat from the member's leader.
 func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
 
 // Disconnected records that a member was told of a broken stream.
@@ -39,7 +40,7 @@ func (m *Member) Disconnected() { m.heartbeat = heartbeat{} }
 // successor.
 func (h *History) loyalty(s *step) {
 	last := s.m.heartbeat
-	// The member's clock may be a tenth fast.
+	// The member's clock may be 10% fast.
 	least := cmp.Or(h.limits.SuspicionTimeout, h.limits.ElectionTimeout) * 9 / 10
 	if !s.singleInput || s.after.Leader == "" || last.life != s.m.Life || last.term != s.after.Term ||
 		h.Now-last.at >= least {

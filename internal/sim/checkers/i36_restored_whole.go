@@ -17,26 +17,31 @@ func (h *History) Staged(m *Member, applied raft.Index, got *State) {
 	h.equivalent(m, applied, got)
 }
 
-// restores is what the committed chunks of backups lead to, on every member.
+// restores tracks the restores that the committed backup chunks must produce on every member.
 type restores struct {
-	known map[uint64]*State // by id: the content of the backup; nil: it is damaged
+	// known holds the state in each restore's backup, by ID. It is nil for a damaged backup.
+	known map[uint64]*State
 
-	takenAt map[uint64]raft.Index // by id: the index of the backup
+	// takenAt holds the last index of each restore's backup, by ID.
+	takenAt map[uint64]raft.Index
 
 	staging bool
 	id      uint64
 	next    uint32
-	done    uint64 // the last restore that took effect
-	list    []*Restored
+	// done is the ID of the last restore that took effect.
+	done uint64
+	list []*Restored
 
-	refused map[uint64]bool // by id: reported as having no effect
+	// refused holds the IDs of the restores that were reported as having no effect.
+	refused map[uint64]bool
 
-	unreadable []uint64 // the restores whose backups the state machine can't read
+	// unreadable lists the restores whose backups the state machine can't read.
+	unreadable []uint64
 }
 
 // Restored is a restore that took effect.
 type Restored struct {
-	Index raft.Index // of its last chunk
+	Index raft.Index // index of the last chunk
 	ID    uint64
 	State State
 }
@@ -45,10 +50,10 @@ func (s *State) clone() State {
 	return State{s.Hash, slices.Clone(s.Cells), s.sessions.clone()}
 }
 
-// Backup notes what a restore is about to bring; nil: a damaged backup.
+// Backup records the state in the backup of a restore that is about to begin. s is nil for a damaged backup.
 func (h *History) Backup(id uint64, s *State) { h.restores.known[id] = s }
 
-// TakenAt notes the index of the backup that a restore is about to bring.
+// TakenAt records the last index of the backup of a restore that is about to begin.
 func (h *History) TakenAt(id uint64, last raft.Index) {
 	if h.restores.takenAt == nil {
 		h.restores.takenAt = map[uint64]raft.Index{}
@@ -56,13 +61,13 @@ func (h *History) TakenAt(id uint64, last raft.Index) {
 	h.restores.takenAt[id] = last
 }
 
-// Unreadable notes that a restore is about to bring a backup that the state machine can't read. No
-// chunk of it may be committed.
+// Unreadable records that the state machine can't read the backup of a restore. No chunk of that backup may be
+// committed.
 func (h *History) Unreadable(id uint64) {
 	h.restores.unreadable = append(h.restores.unreadable, id)
 }
 
-// Tried checks the trial of a backup: its verdict is true, and it has left the state as it was.
+// Tried checks a trial restore. It must reject exactly the unreadable backups, and leave the state unchanged.
 func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
 	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
 		"m%d: the trial of restore %d has the wrong verdict: %v", m.Index, id, refusal)
@@ -82,7 +87,7 @@ func (r *restores) before(i raft.Index) *Restored {
 	return nil
 }
 
-// staged follows the chunks in the order of the log.
+// staged processes a committed backup chunk. It is called in log order.
 func (h *History) staged(i raft.Index, head string) {
 	c, err := message.DecodeRestoreChunk([]byte(head))
 	h.Check(err == nil, "I36 restored whole", "entry %d: %v", i, err)

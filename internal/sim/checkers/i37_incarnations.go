@@ -11,11 +11,10 @@ import (
 // its directory has forgotten its votes and its log, and must not decide with an empty one. See
 // docs/internals/decisions/0010-incarnations.md.
 //
-// Each configuration lists the directories that count. The first leader lists those that voted for
-// it. After that a voter gets another directory only by way of a configuration that lists none for
-// it, so that any two consecutive configurations share a quorum that remembers. A voter that still
-// has its log keeps its vote. After a move a directory takes a successor of its number, and is
-// still the same one.
+// Each configuration records the incarnations that count. The first leader records those that voted for it. After
+// that, a voter's incarnation changes only through a configuration that records none for it, so that any two
+// consecutive configurations share a quorum that has lost nothing. A voter that still has its log keeps its vote.
+// After a change of address a data directory derives a new incarnation, and still counts as the same.
 func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	const name = "I37 incarnations"
 	for _, p := range next.Members() {
@@ -24,7 +23,7 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 		switch {
 		case !next.IsVoter(p.ID):
 			h.Check(is == 0, name, "m%d lists %s, which has no vote", m.Index, p.ID)
-		case len(before.Incarnations) == 0 && is == 0: // it has not answered the first leader yet
+		case len(before.Incarnations) == 0 && is == 0: // the voter has not answered the first leader yet
 		case !before.IsVoter(p.ID) || len(before.Incarnations) == 0:
 			h.Check(is != 0, name, "m%d does not list %s", m.Index, p.ID)
 		case was != is:
@@ -36,10 +35,10 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	}
 }
 
-// LostDisk notes that a member's directory is gone. The votes and acknowledgements that it gave are
-// kept: they count as long as a configuration lists that directory.
+// LostDisk records that a member's data directory is gone. Its votes and acknowledgements are kept, because they
+// count as long as a configuration records that incarnation.
 func (h *History) LostDisk(m *Member) {
-	if m.Durable.Hard.Incarnation == message.ForeignIncarnation { // so will the next one be
+	if m.Durable.Hard.Incarnation == message.ForeignIncarnation { // the next data directory will have the same incarnation
 		h.forgets(m)
 	}
 	former := *m
@@ -50,7 +49,7 @@ func (h *History) LostDisk(m *Member) {
 	*m = *fresh
 }
 
-// PutBack notes that a member's directory is replaced by an older copy, which has that content.
+// PutBack records that a member's data directory is replaced by an older copy with the given content.
 func (h *History) PutBack(m *Member, older Shadow) {
 	h.LostDisk(m)
 	m.Current, m.Durable = older, older.Copy()
@@ -60,8 +59,8 @@ func (h *History) PutBack(m *Member, older Shadow) {
 // LostBefore reports whether the member has ever lost its directory.
 func (m *Member) LostBefore() bool { return len(m.former) > 0 }
 
-// Listed returns the directory of a voter that counts in a configuration; 0: none, or any before
-// the group had a leader.
+// Listed returns the incarnation that a configuration records for a voter, or 0 if it has none. Before the first
+// leader none is recorded, and any incarnation counts.
 func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	at := slices.IndexFunc(c.Incarnations, func(n raft.Incarnation) bool { return n.ID == id })
 	if at < 0 {
@@ -70,12 +69,12 @@ func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	return c.Incarnations[at].Number
 }
 
-// Same reports whether a directory has an earlier number, or has taken a successor of it.
+// Same reports whether incarnation now equals earlier, or was derived from it after a change of address.
 func Same(now, earlier uint64) bool {
 	return now == earlier || now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1)
 }
 
-// lives returns a member with its present directory and with all former ones.
+// withFormerDisks returns a member's record for its current data directory, and for each former one.
 func (h *History) lives(id raft.PeerID) []*Member {
 	m := h.member(id)
 	if m == nil {
@@ -84,7 +83,7 @@ func (h *History) lives(id raft.PeerID) []*Member {
 	return append([]*Member{m}, m.former...)
 }
 
-// counts reports whether the member, with the directory that c lists, has something.
+// counts reports whether has is true for the incarnation of a member that c records.
 func (h *History) counts(c *raft.Configuration, id raft.PeerID, has func(*Member) bool) bool {
 	return slices.ContainsFunc(h.lives(id), func(m *Member) bool {
 		return (len(c.Incarnations) == 0 || Same(m.Durable.Hard.Incarnation, Listed(c, id))) && has(m)

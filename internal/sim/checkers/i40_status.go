@@ -6,9 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// claims is I40: what a member's status reports about others, and about its own membership, is
-// true. Operators act on it: they remove a member that lost its log, and reinstall one of another
-// group.
+// statusIsTrue is I40: what a member's status reports about others, and about its own membership, is true. Operators
+// act on it: they remove a member that lost its log, and reinstall one of another group.
 //
 // The checker knows which machines are hostile, which directories have lost entries, and which
 // machines were ever outside a committed configuration.
@@ -31,7 +30,7 @@ func (h *History) claims(s *step) {
 	}
 }
 
-// forgets notes that a member's directory has lost entries, and kept its incarnation.
+// forgets records that a member's data directory has lost entries, but kept its incarnation.
 func (h *History) forgets(m *Member) {
 	h.forgetful = append(h.forgetful, raft.Incarnation{ID: m.ID, Number: m.Durable.Hard.Incarnation})
 }
@@ -42,7 +41,7 @@ func (h *History) forgot(id raft.PeerID, directory uint64) bool {
 	})
 }
 
-// leaves notes the machines that a committed configuration lacks.
+// leaves records the machines that a committed configuration lacks.
 func (h *History) leaves(c *raft.Configuration) {
 	for _, m := range h.members {
 		if _, member := c.Peer(m.ID); !member && !slices.Contains(h.absent, m.ID) {

@@ -23,10 +23,10 @@ const (
 	MaxAnswers  = 5
 )
 
-// SessionKey is the key of a command that writes to none: only the hash of the state shows it.
+// SessionKey is the key of a command that writes to no register. Only the state's hash shows its effect.
 const SessionKey = 255
 
-// sessions are those that the group remembers, the least recently used first.
+// sessions lists the sessions that the group remembers, least recently used first.
 type sessions []knownSession
 
 type knownSession struct {
@@ -52,7 +52,8 @@ func (s sessions) find(id raft.SessionID) int {
 	return slices.IndexFunc(s, func(k knownSession) bool { return k.id == id })
 }
 
-// take carries out an entry, and returns where its command takes effect; 0: nowhere.
+// take applies the session entry at index i. It returns the index at which the entry's command takes or took effect,
+// or 0 if it has none.
 func (s *sessions) take(c *message.Session, i raft.Index) raft.Index {
 	at := s.find(c.ID)
 	switch {
@@ -95,7 +96,7 @@ func (s sessions) answers() (n int) {
 	return n
 }
 
-// session carries out an entry of a session.
+// session applies a session entry to the state.
 func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 	if effect = s.sessions.take(x.session, i); effect == i {
 		e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
@@ -104,14 +105,17 @@ func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 	return effect
 }
 
-// visits are the commands that clients sent in sessions, by their serial.
+// sessionCommands tracks the commands that clients sent in sessions, by serial.
 type visits struct {
-	now     sessions              // at the commit index
-	effect  map[uint64]raft.Index // where a command took effect last
-	refused map[uint64]bool       // those that were reported as not appended
+	// now is the session table at the commit index.
+	now sessions
+	// effect holds the index at which each command last took effect.
+	effect map[uint64]raft.Index
+	// refused holds the commands that were reported as not appended.
+	refused map[uint64]bool
 }
 
-// visited notes that an entry of a session was committed.
+// commitSessionEntry records that a session entry was committed.
 func (h *History) visited(x *commitment, i raft.Index) {
 	v := &h.visits
 	x.inSession = v.now.find(x.session.ID) >= 0
@@ -128,7 +132,7 @@ func (h *History) visited(x *commitment, i raft.Index) {
 	v.effect[serial] = i
 }
 
-// SessionAnswered checks the answer to an entry of a session, whose command has that serial.
+// SessionAnswered checks the result of a session entry whose command has the given serial.
 func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any) {
 	x := &h.committed[o.At.Index-1]
 	h.Check(x.session != nil && x.term == o.At.Term, sessionsOnce, "entry %v has no command", o.At)
@@ -138,13 +142,13 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
-	if at == o.At && o.Member.Status.Role == core.Leader { // a follower's caller may be told late
+	if at == o.At && o.Member.Status.Role == core.Leader { // a caller on a follower may get its result after later callers
 		spoil(value)
 	}
 }
 
-// ResultLost checks a command that is reported as applied, without its result. That must have no
-// encoding, or a database must have kept the command's effect over a restart.
+// ResultLost checks a command that is reported as applied, but without its result. That is allowed only if the result
+// has no encoding, or if a state machine that persists its own state has restarted.
 func (h *History) ResultLost(o *Op, serial uint64) {
 	h.Check(h.committed[o.At.Index-1].effect != 0, sessionsOnce,
 		"command %d at %d is reported as applied, and has not taken effect", serial, o.At.Index)
@@ -169,7 +173,7 @@ func (h *History) SessionExpired(o *Op, waits bool) {
 		"the session of the command at %v is reported as expired, and is not", o.At)
 }
 
-// SessionGivenUp notes what the client of a command is told in the end.
+// SessionGivenUp checks and records the final outcome that a command's client is told.
 func (h *History) SessionGivenUp(serial uint64, o raft.Outcome) {
 	if o == raft.NotAppended {
 		h.Check(h.visits.effect[serial] == 0, sessionsOnce,

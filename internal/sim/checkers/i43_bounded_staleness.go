@@ -27,7 +27,7 @@ func (h *History) MayBeStale(o *Op, since time.Duration) {
 	}
 }
 
-// writeAt returns the write that was committed at an index; nil: the entry is no write.
+// writeAt returns the write that was committed at an index, or nil if that entry is not a write.
 func (h *History) writeAt(i raft.Index) *Op {
 	serial := h.committed[i-1].serial
 	if serial == 0 {

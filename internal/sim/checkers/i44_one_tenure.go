@@ -5,8 +5,7 @@ import "github.com/jraft-go/jraft/raft"
 // TenureBegins is I44: work that only the leader may do is never done by two members at a time. The
 // context of such work begins and ends with the lease of its member, see node.WhileLeading.
 //
-// A member that stands still can't end its work. That counts as ended when the lease has ended by
-// the member's clocks.
+// A paused member can't end its work. The work counts as ended once the lease has expired on that member's clocks.
 func (h *History) TenureBegins(by *Member) {
 	for _, m := range h.members {
 		h.Check(m == by || !m.Tenure || !m.holdsLease(), "I44 one tenure at a time",
@@ -14,7 +13,7 @@ func (h *History) TenureBegins(by *Member) {
 	}
 }
 
-// toldLeads is the term that a state machine believes its member to lead; 0: none.
+// toldLeads is the term that a state machine believes its member leads, or 0.
 type toldLeads struct {
 	life uint64
 	term raft.Term

@@ -2,10 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// proposals is the order in which a member was given commands.
+// proposals tracks the order in which a member was given commands.
 type proposals struct {
-	count  uint64
-	logged *Op // the last one that was committed; nil: none
+	count uint64
+	// logged is the member's last committed command, or nil.
+	logged *Op
 }
 
 // Proposed notes that a command is given to its member's core.

@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants of docs/internals/decisions/0026-witnesses.md. They go by what each machine was
-// started as, and by the checkers' own copies of the logs.
+// The invariants of docs/internals/decisions/0026-witnesses.md. Their checkers rely on whether each machine was
+// started as a witness, and on their own copies of the logs.
 const (
 	rebuilds = "I76 every majority can rebuild the state"
 	NoState  = "I77 a witness is no source of state"
 	bounded  = "I78 a witness keeps a bounded log, and leads briefly"
 )
 
-// witnesses runs these checkers on a step.
+// witnesses runs the witness checkers on a step.
 func (h *History) witnesses(s *step) {
 	if !h.Witnesses {
 		return
@@ -56,7 +56,7 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	}
 }
 
-// keptData reports whether a voter has the directory that k lists, with all that it acknowledged.
+// keptData reports whether a voter has the incarnation that k records, and every entry that it acknowledged.
 func (h *History) keptData(k *raft.Configuration, m *Member) bool {
 	directory := m.Durable.Hard.Incarnation
 	return directory != 0 && Same(directory, Listed(k, m.ID)) && !h.forgot(m.ID, directory)
@@ -67,8 +67,8 @@ func (h *History) stores(m *Member, i raft.Index) bool {
 	return h.durableChain(m, i) == h.committed[i-1].chain
 }
 
-// kindsAreTrue is the first part of I77: a leader gives a vote only to a directory of the kind that
-// its configuration names. Otherwise the group would count on a state that does not exist.
+// kindsAreTrue is the first part of I77: a leader records an incarnation as a witness exactly if it runs as one.
+// Otherwise the group would count on a state that does not exist.
 func (h *History) kindsAreTrue(s *step) {
 	k := s.m.Configuration()
 	if k == s.config || s.after.Role != core.Leader {
@@ -82,8 +82,8 @@ func (h *History) kindsAreTrue(s *step) {
 	}
 }
 
-// givesNoState is the second part: a witness offers no snapshot, appends no command, and holds no
-// lease. All that it publishes are marks, see [History.Published].
+// givesNoState is the second part of I77: a witness offers no snapshot, appends no command, and holds no lease. Its
+// snapshots have only metadata; see [History.Published].
 func (h *History) givesNoState(s *step) {
 	if !s.m.Witness {
 		return
@@ -96,7 +96,7 @@ func (h *History) givesNoState(s *step) {
 	h.Check(!s.m.holdsLease(), NoState, "m%d holds a lease", s.m.Index)
 }
 
-// appends reports whether the member has appended such an entry as the leader.
+// appends reports whether the member, as leader, has appended an entry that satisfies such.
 func (s *step) appends(such func(raft.Entry) bool) bool {
 	return s.after.Role == core.Leader && slices.ContainsFunc(s.out.Write.Entries,
 		func(e raft.Entry) bool { return e.Term == s.after.Term && such(e) })
@@ -106,26 +106,27 @@ func proposed(e raft.Entry) bool {
 	return e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
 }
 
-// limited reports whether the limit of a witness holds for an entry: a restore can be aborted.
+// limited reports whether a witness's log limit applies to an entry. It does not apply to the entry that aborts a
+// restore.
 func limited(e raft.Entry) bool {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
 }
 
-// InEveryMajority reports whether every majority of the voters has one that is such. If their
-// number is even, half of them are enough.
+// InEveryMajority reports whether every majority of the voters includes a voter that satisfies such. With an even
+// number of voters, half of them are enough.
 func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }
 
-// sizeError is by how much a log may underestimate a part of itself: a step at each end.
+// sizeError is how much a log may underestimate the size of a range of entries: one 256 KiB step at each end.
 const sizeError = 2 * 256 << 10
 
 // reportsItsLog is the first part of I78: a witness tells its leader of the entries that it keeps.
 // It may leave out those that a full voter of every majority has ever had.
 func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.HeartbeatReply)
-	if !ok || !m.Witness || b.Round == 0 { // in the last case it only tells its term
+	if !ok || !m.Witness || b.Round == 0 { // a reply with round 0 only reports the term
 		return
 	}
 	keeps, k := 0, h.Members()
@@ -144,18 +145,18 @@ func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 		"m%d keeps %d bytes for full voters, and reports %+v", m.Index, keeps, b.Witness)
 }
 
-// witnessReport is the newest heartbeat reply that a leader has of a witness among its voters.
+// witnessReport is the newest heartbeat reply that a leader has received from a witness among its voters.
 type witnessReport struct {
 	from  raft.PeerID
 	term  raft.Term
 	round uint64
 	at    time.Duration
 	full  bool
-	match raft.Index // of the committed entries
+	match raft.Index // the witness's match index, at most the commit index
 }
 
-// stopsAtLimit is the second part: a leader takes no command while the witness says that it has
-// reached its limit, and has a committed entry that the full voters of some majority lack.
+// stopsAtLimit is the second part of I78: a leader takes no command while the witness says that it has reached its
+// limit, and has a committed entry that the full voters of some majority lack.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -179,7 +180,7 @@ func (h *History) stopsAtLimit(s *step) {
 	}), bounded, "m%d takes a command although the witness %s is at its limit", s.m.Index, last.from)
 }
 
-// leadsBriefly is the third part: a witness hands over once a full voter that may lead has
+// leadsBriefly is the third part of I78: a witness transfers leadership once a full voter that may lead has
 // acknowledged its whole log.
 func (h *History) leadsBriefly(s *step) {
 	k := s.m.Configuration()

@@ -1,7 +1,7 @@
 package checkers
 
-// Kept is I96: a log that several groups share keeps what is durable of each, wherever it moves it
-// and whenever the power fails.
+// Kept is I96: a log that several groups share keeps each group's durable data, wherever it moves that data and
+// whenever the power fails.
 //
 // The checker gets the member's part of such a log, while no write of the member is in flight.
 func (h *History) Kept(m *Member, got Shadow) {

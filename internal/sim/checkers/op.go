@@ -22,27 +22,37 @@ const (
 // Op is one write or read of a client. Its serial is the id by which the core knows it, and the
 // value that a write writes.
 type Op struct {
-	Serial     uint64
-	Member     *Member
-	Life       uint64 // of the member
-	Write      bool
-	Stale      bool // a read whose state may be old, see MayBeStale
-	Chunk      bool // a write that carries a chunk of a backup, not a command
+	Serial uint64
+	Member *Member
+	// Life is the member's Life when the operation began.
+	Life  uint64
+	Write bool
+	// Stale is set for a read that may return an old state; see MayBeStale.
+	Stale bool
+	// Chunk is set for a write that carries a backup chunk or a session entry, not a plain command.
+	Chunk      bool
 	Key        int
-	Bytes      int // of a write's command
+	Bytes      int // size of a write's command
 	NoForward  bool
 	Forwarded  bool
-	ExpectTerm raft.Term // 0: any
+	ExpectTerm raft.Term // 0 allows any term
 	Start      time.Duration
 	End        time.Duration
-	Floor      raft.Index // the value read must have been written here or later
-	Committed  raft.Index // the commit index when the operation began: a read index may not be lower
-	Fate       Fate
-	At         raft.LogID // of the write's entry; for a read only the read index
-	Value      uint64     // a read's answer
-	Logged     raft.Index // where the write was committed; 0: not committed
-	Lost       bool       // it was acknowledged, and then lost together with a majority
-	turn       uint64     // among the writes of its member
+	// Floor is the lowest index whose write a read may return.
+	Floor raft.Index
+	// Committed is the commit index when the operation began. A read index must not be lower.
+	Committed raft.Index
+	Fate      Fate
+	// At is a write's entry. For a read, only At.Index is set, to the read index.
+	At raft.LogID
+	// Value is a read's result.
+	Value uint64
+	// Logged is the index at which the write was committed, or 0.
+	Logged raft.Index
+	// Lost is set if the write was acknowledged, and then lost together with a majority.
+	Lost bool
+	// turn is the write's position among the proposals of its member.
+	turn uint64
 }
 
 // Begin numbers an operation that a client begins now.

@@ -2,15 +2,15 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// reset is a configuration that somebody imposed on the group after a quorum was lost for good.
+// reset is a forced recovery: a configuration that an operator imposed after the quorum was lost for good.
 type reset struct {
 	m      *Member
 	target raft.Configuration
 	kept   raft.Index // the last committed entry that survived
 }
 
-// Reset notes that a member agreed to a reset of its peers. Committed entries that this member
-// lacks are lost, and no remaining member may hold them.
+// Reset records that a member has accepted ResetPeers. Committed entries that this member lacks are lost, and no
+// remaining member may have them.
 //
 // Only the following is excused: those entries are missing (I8, I9, I21), among them acknowledged
 // writes (I25); reads don't see them (I20); no leader has appended the configuration entry of the
@@ -47,10 +47,10 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 		}
 	}
 	h.visits.now = h.StateAt(kept).sessions
-	clear(h.visits.effect) // what they did may be undone
+	clear(h.visits.effect) // the commands' effects may be undone
 }
 
-// resets reports whether the entry is the one by which the member resets its peers.
+// resets reports whether e is the configuration entry of the member's forced recovery.
 func (h *History) resets(m *Member, e *raft.Entry) bool {
 	if h.reset == nil || h.reset.m != m || e.Kind != raft.EntryConfiguration {
 		return false
@@ -59,8 +59,7 @@ func (h *History) resets(m *Member, e *raft.Entry) bool {
 	return err == nil && conf.SameMembers(&h.reset.target)
 }
 
-// replaced reports whether the configuration comes from a reset and decides over what was committed
-// before, up to index i.
+// replaced reports whether configuration by comes from a forced recovery that kept the committed entry at index i.
 func (h *History) replaced(i raft.Index, by *raft.Configuration) bool {
 	return h.reset != nil && i <= h.reset.kept && by.SameMembers(&h.reset.target)
 }

@@ -10,31 +10,32 @@ import (
 	"sync"
 )
 
-// Results says what the state machine returns for a command. Sessions keep each type in another
-// way, so that a command that is repeated gets the same result.
+// Results decides what the state machine returns for a command. The types vary because sessions store each type
+// differently, and a repeated command must get the same result.
 type Results struct {
-	Varied bool // the type depends on the serial; otherwise the result is the serial itself
+	// Varied makes the result's type depend on the serial. Otherwise the result is the serial itself.
+	Varied bool
 }
 
-// receipt comes back from gob as it was.
+// receipt is a result that survives a gob round trip unchanged.
 type receipt struct {
 	Serial uint64
 	Parts  []float64
-	Labels map[string]bool // one at most, or the encoding would not be the same in each run
+	Labels map[string]bool // at most one key, so that the encoding is deterministic
 }
 
-// count does, too, whatever its value is.
+// count is a result that survives a gob round trip, whatever its value.
 type count struct{ Serial uint64 }
 
 // handle has no encoding, so a session keeps it only in memory.
 type handle struct{ serial uint64 }
 
-// registerResults also has gob number the types, which would otherwise depend on the seeds that ran
-// before.
+// registerResults registers the result types with gob. It also makes gob assign their type numbers, which would
+// otherwise depend on the seeds that ran before.
 var registerResults = sync.OnceFunc(func() {
 	for _, v := range []any{&receipt{}, count{}} {
 		gob.Register(v)
-		_ = gob.NewEncoder(io.Discard).Encode(v) // without it, results are lost, and I42 says so
+		_ = gob.NewEncoder(io.Discard).Encode(v) // a failure would lose results, which I42 reports
 	}
 })
 
@@ -71,8 +72,8 @@ func (r Results) Of(serial uint64) any {
 	return serial
 }
 
-// right reports whether a caller has got the result of its command. The caller then changes it, as
-// it may, and no later one must notice that.
+// right reports whether a caller has got the result of its command. It then modifies the result, as a caller may, so
+// that a later caller would fail if the two shared it.
 func (r Results) right(serial uint64, got any) bool {
 	ok := reflect.DeepEqual(got, r.Of(serial))
 	switch v := got.(type) {
@@ -84,8 +85,8 @@ func (r Results) right(serial uint64, got any) bool {
 	return ok
 }
 
-// spoil changes a result that a session keeps as it is, so that a repetition must not get it. All
-// callers on a member share such a value: only the first may change it, before any other has it.
+// spoil modifies a result that a session keeps by reference, so that a repeated command must not get it. All callers
+// on a member share such a value, and only the first may modify it, before any other has it.
 func spoil(result any) {
 	if v, ok := result.(*handle); ok {
 		v.serial++

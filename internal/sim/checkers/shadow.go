@@ -13,12 +13,12 @@ type slot struct {
 	term       raft.Term
 	kind       raft.EntryKind
 	serial     uint64
-	bytes      int                 // of its frame
-	time       time.Time           // as its leader has set it
+	bytes      int                 // size of the encoded entry
+	time       time.Time           // the leader's timestamp
 	configData string              // the data of a configuration entry
-	chunkHead  string              // the head of a chunk of a backup
-	session    *message.Session    // of an entry of a session
-	config     *raft.Configuration // the newest one up to this entry
+	chunkHead  string              // the header of a backup chunk
+	session    *message.Session    // set for a session entry
+	config     *raft.Configuration // the newest configuration up to this entry
 	// chain is a hash of this entry and of all before it. Two logs whose chains are equal at an index
 	// are equal up to that index.
 	chain uint64
@@ -31,10 +31,11 @@ type slot struct {
 // installed snapshot covers are copied from the committed log. I27 proves that such a snapshot is
 // durable, so no other checker needs to care.
 type Shadow struct {
-	Hard  raft.HardState
-	log   []slot     // of index i+1
-	base  raft.Index // the store may have removed the entries up to here
-	reset raft.Index // and must have removed those up to here
+	Hard raft.HardState
+	log  []slot // log[i] is the entry at index i+1
+	// The store may have removed the entries up to base, and must have removed those up to reset.
+	base  raft.Index
+	reset raft.Index
 }
 
 // apply carries out a write as the store must.
@@ -63,8 +64,7 @@ func (s *Shadow) startOver(i raft.Index, committed []commitment) {
 	s.base, s.reset = i, i
 }
 
-// truncate removes the entry at i and all after it. It copies the rest, which other shadows may
-// share.
+// truncate removes the entries from index i on. It copies the remaining entries, which other shadows may share.
 func (s *Shadow) truncate(i raft.Index) {
 	if int(i) <= len(s.log) {
 		s.log = append([]slot(nil), s.log[:i-1]...)
@@ -114,7 +114,6 @@ func (s *Shadow) Same(t *Shadow) bool {
 	return s.Hard == t.Hard && len(s.log) == len(t.log) && s.chain(s.Last()) == t.chain(t.Last())
 }
 
-// copyOf returns an independent copy.
 // Copy returns a copy that shares no memory.
 func (s *Shadow) Copy() Shadow {
 	return Shadow{s.Hard, append([]slot(nil), s.log...), s.base, s.reset}

@@ -2,8 +2,9 @@ package record
 
 // Batches counts the calls of ApplyBatch in a run.
 type Batches struct {
-	Applied      int
-	WithSessions int // of them those with several commands, and one of a session among these
+	Applied int
+	// WithSessions counts the batches of several commands that include a session command.
+	WithSessions int
 	Failed       int
 }
 

@@ -1,3 +1,3 @@
-// Package record is what a run leaves: a report, and a trace of its events with a hash that tells
-// whether two runs were the same.
+// Package record holds the results of a run: a report, and a trace of its events with a hash that tells whether two
+// runs were the same.
 package record

@@ -1,11 +1,11 @@
 package record
 
-// Leases counts what rested on the clock of one member in a run.
+// Leases counts the operations in a run that depended on a single member's clock.
 type Leases struct {
-	Local   int // linearizable reads that rested on a lease
-	Stale   int // reads of a state that may be old
-	Asked   int // reads that had to ask the leader all the same
-	Tenures int // see package sim
+	Local   int // linearizable reads served from a lease
+	Stale   int // reads with bounded staleness
+	Asked   int // local reads that had to ask the leader after all
+	Tenures int // periods of leader-only work
 }
 
 // Add adds the counts of another run.

@@ -10,10 +10,10 @@ type Membership struct {
 
 	// The outcomes of changes.
 	Done      int
-	Refused   int // at once
-	Lagged    int // a new voter did not catch up
-	Withdrawn int // no caller waited any longer, and nothing was appended
-	Failed    int // leadership was lost before anything was appended
+	Refused   int // changes refused at once
+	Lagged    int // changes whose new voter did not catch up
+	Withdrawn int // changes that all callers abandoned before anything was appended
+	Failed    int // changes whose leader stepped down before anything was appended
 	Unknown   int
 	Inherited int // joint configurations that a later leader completed
 
@@ -27,7 +27,7 @@ type Membership struct {
 	NotTransferred  int
 	TransferUnknown int
 
-	// The outcomes of calls on any member, which asks the leader.
+	// The outcomes of user calls, which any member forwards to the leader.
 	CallChanged     int
 	CallRefused     int
 	CallUnknown     int
@@ -35,15 +35,15 @@ type Membership struct {
 	CallsRepeated   int // requests that the leader already had
 
 	Breaks      int // ended connections that a member noticed
-	Suspicions  int // of them those to its leader
+	Suspicions  int // ended connections that came from the member's leader
 	Moves       int // machines that changed their address
 	Unreachable int // messages to an address where nobody listens
 	Lost        int // voters lost for good
 	Retired     int // removed machines that were switched off
-	Unaware     int // removed members that don't know it at the end
+	Unaware     int // removed members that don't know of their removal at the end
 
 	DisksLost     int // members that restarted with an empty directory
-	LossesNoticed int // of them those that a leader noticed
+	LossesNoticed int // lost disks that a leader noticed
 	PutBack       int // members that restarted with an older copy of their directory
 }
 

@@ -12,25 +12,26 @@ import (
 // Report is what one run did. It guards against empty runs (I35): a batch of seeds fails if a class
 // of faults never fired, or if clients got little done.
 type Report struct {
-	Seed       uint64
-	Members    int
-	Hash       uint64 // of all events; it is the same in every run of the seed
+	Seed    uint64
+	Members int
+	// Hash covers all events. It is the same in every run of the seed.
+	Hash       uint64
 	Events     int
 	Virtual    time.Duration
-	Converged  time.Duration // how long that took after healing
+	Converged  time.Duration // time from healing to convergence
 	Election   time.Duration // the election timeout
-	Writes     int           // acknowledged
-	Reads      int           // served
-	AtOnce     int           // read indexes that a follower's question has confirmed
+	Writes     int           // writes acknowledged
+	Reads      int           // reads served
+	AtOnce     int           // read indexes confirmed by a follower's request, without a heartbeat round
 	Outcomes   [checkers.Fates]int
-	Elections  int // won
+	Elections  int // elections won
 	Term       uint64
 	Crashes    int
 	Stopped    int // members stopped by a write error
 	Restarts   int
 	Fetches    int
 	Overflows  int // messages dropped because a link was full
-	Cuts       int // truncations
+	Cuts       int // log truncations
 	Snapshots  Snapshots
 	Membership Membership
 	Sessions   Sessions
@@ -38,20 +39,22 @@ type Report struct {
 	Degraded   Degraded
 	Leases     Leases
 	Witnesses  Witnesses
-	Mistakes   map[string]int // of the operator, and what came of them
-	Hosts      map[string]int // what happened on the machines with several groups
-	Fired      [swarm.Classes]int
-	Faults     []swarm.Fault
-	Excused    [checkers.Excuses]bool
-	Failure    *Failure // nil: all invariants held
+	// Mistakes counts the operator's mistakes and their results, by name.
+	Mistakes map[string]int
+	// Hosts counts the events in the phase with shared hosts, by name.
+	Hosts   map[string]int
+	Fired   [swarm.Classes]int
+	Faults  []swarm.Fault
+	Excused [checkers.Excuses]bool
+	Failure *Failure // nil if all invariants held
 }
 
 // Sessions counts the answers to commands of sessions.
 type Sessions struct {
 	Answered int
-	Repeated int // of them with the result of an earlier entry
+	Repeated int // answers that repeated the result of an earlier entry
 	Expired  int
-	NoResult int // applied before, and the result is lost
+	NoResult int // commands that were applied before, and whose result is lost
 }
 
 // Add adds the counts of another run.
@@ -64,9 +67,9 @@ func (s *Sessions) Add(o *Sessions) {
 
 // Degraded counts what a cluster did while only a majority was healthy.
 type Degraded struct {
-	Asked   int // writes
-	Served  int // of them acknowledged at once
-	NoRoom  int // of them refused with ErrDiskFull
+	Asked   int // writes attempted
+	Served  int // writes acknowledged promptly
+	NoRoom  int // writes refused with ErrDiskFull
 	Changed int // changes of leadership
 }
 
@@ -78,26 +81,26 @@ func (d *Degraded) Add(o *Degraded) {
 
 // Snapshots counts what happened with snapshots in a run.
 type Snapshots struct {
-	Saves       int // taken
-	Installs    int // installed from others
-	Restores    int // in a running member
-	Starts      int // of members from a snapshot
+	Saves       int // snapshots taken
+	Installs    int // snapshots installed from other members
+	Restores    int // snapshots loaded into a running member's state machine
+	Starts      int // member starts from a snapshot
 	Served      int // chunks sent
 	Gone        int // installs that ended because the source no longer had the snapshot
-	Interrupted int // by a crash or another snapshot
-	Older       int // used at a start because a newer one was damaged
+	Interrupted int // saves and installs interrupted by a crash or another snapshot
+	Older       int // damaged snapshots skipped at a start
 	Refused     int // starts refused because the snapshot was damaged
 	Lacking     int // starts without the state that a damaged snapshot covered
 	Compactions int
-	Resets      int // of logs to a snapshot
+	Resets      int // logs reset to a snapshot
 	Audits      int // checks of what a power loss would leave
 	Measured    int // logs whose size was checked at the end
 	Backups     int // restores of a backup that began
-	Restored    int // of them those whose proposer learned that they took effect
-	Abandoned   int // of them those that were aborted
+	Restored    int // restores whose proposer learned that they took effect
+	Abandoned   int // restores that were aborted
 	Postponed   int // snapshots that had to wait for a restore
-	Marks       int // snapshots taken without the state
-	Continued   int // starts of a database with more than its mark
+	Marks       int // snapshots taken with only metadata
+	Continued   int // starts at which a database was ahead of its snapshot
 	Withheld    int // runs that ended because a restore kept the state from a voter
 }
 
@@ -121,10 +124,13 @@ type Failure struct {
 	Invariant string
 	What      string
 	At        time.Duration
-	Only      []swarm.Fault // if not nil, the faults that suffice
-	Hosts     bool          // it happened on the hosts, whose phase can be replayed alone
-	Trace     []string
-	Stack     string // where the code under test panicked
+	// Only, if not nil, is a set of faults that is enough to reproduce the failure.
+	Only []swarm.Fault
+	// Hosts is set if the failure is in the phase with shared hosts, which can be replayed alone.
+	Hosts bool
+	Trace []string
+	// Stack is the stack trace if the code under test panicked.
+	Stack string
 }
 
 // Replay returns the command that runs the failing seed again.

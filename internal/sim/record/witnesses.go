@@ -2,18 +2,18 @@ package record
 
 // Witnesses counts what happened to witnesses in a run.
 type Witnesses struct {
-	Runs      int // that had any
-	Led       int // terms that one has won
-	Compacted int // compactions of their logs
-	Skipped   int // resets of their logs to a snapshot that they did not fetch
-	Lacking   int // starts after damage to a mark
-	Emptied   int // directories that they lost, or that were rolled back
-	Refused   int // commands that a leader refused at the limit
-	Added     int // witnesses that became the first of a group's voters
-	Replaced  int // or took another's place
+	Runs      int // runs with a witness
+	Led       int // terms that a witness won
+	Compacted int // compactions of a witness's log
+	Skipped   int // resets of a witness's log to a snapshot that it did not fetch
+	Lacking   int // witness starts with a damaged snapshot
+	Emptied   int // data directories of witnesses that were lost or rolled back
+	Refused   int // commands refused because a witness's log was at its limit
+	Added     int // changes that gave the voters their first witness
+	Replaced  int // changes that replaced one witness with another
 	Removed   int
-	Beside    int // changes of the full voters beside a witness
-	Misfits   int // machines that were added, or started empty, as the wrong kind
+	Beside    int // changes of the full voters in a group with a witness
+	Misfits   int // machines that were added or restarted as the wrong kind of member
 }
 
 // Add adds the counts of another run.

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Database is a machine that keeps its state itself, see fsm.Durable. A power loss may take what
-// was applied since the last call of Applied.
+// Database is a state machine that persists its own state; see fsm.Durable. A power loss may undo the entries applied
+// since the last call of Applied.
 type Database struct {
 	*Machine
 	synced Machine
@@ -32,10 +32,10 @@ func (d *Database) Applied() (raft.Index, error) {
 	return d.Last, nil
 }
 
-// Synced returns the last entry that a power loss can't take.
+// Synced returns the last index that survives a power loss.
 func (d *Database) Synced() raft.Index { return d.synced.Last }
 
-// LosePower takes what is not durable.
+// LosePower discards the state that is not durable.
 func (d *Database) LosePower() {
 	*d.Machine = d.synced
 	d.synced = d.copy()

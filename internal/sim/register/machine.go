@@ -16,12 +16,15 @@ import (
 // applied, in order.
 type Machine struct {
 	checkers.State
-	Last raft.Index        // the last entry in the state
-	Saw  func(*raft.Entry) // if set, is called with every command
-	User fsm.StateMachine  // if set, applies what follows the head of each command
+	Last raft.Index // the last entry in the state
+	// Saw, if set, is called with every command.
+	Saw func(*raft.Entry)
+	// User, if set, applies the part of each command after its header.
+	User fsm.StateMachine
 
 	Results checkers.Results
-	Leads   func(raft.Term) // if set, is told which term its member leads; 0: none
+	// Leads, if set, is called with the term when the member starts to lead, and with 0 when it stops.
+	Leads func(raft.Term)
 }
 
 // NewMachine returns a machine with all registers zero.
@@ -85,13 +88,14 @@ func readCell(b []byte) checkers.Cell {
 		Index: raft.Index(binary.LittleEndian.Uint64(b[8:]))}
 }
 
-// Pinned is the state of one moment, as a save writes it: the hash in the stream, some of the cells
-// there, too, and the others in a file each.
+// Pinned is a point-in-time copy of the state, in the form that a snapshot stores. The stream has the hash and half
+// of the cells, and each other cell has its own file.
 type Pinned struct {
-	fsm.Saver // the simulator writes it step by step
+	fsm.Saver // unused: the simulator writes the snapshot step by step
 	Stream    []byte
-	Cells     []checkers.Cell // of the files
-	User      fsm.Saver       // writes the end of the stream; nil: there is no user
+	Cells     []checkers.Cell // the cells that go into files
+	// User writes the end of the stream. It is nil without a user's state machine.
+	User fsm.Saver
 }
 
 // Snapshot implements fsm.StateMachine.
@@ -155,8 +159,8 @@ func (s *Machine) Restore(r fsm.SnapshotReader) error {
 	return s.User.Restore(&userReader{r, bytes.NewReader(bytes.TrimLeft(rest, "\x00"))})
 }
 
-// userReader reads what the user's state machine has saved. It comes after some zeros, and must not
-// begin with one.
+// userReader reads the data that the user's state machine saved. That data follows zero padding, so it must not begin
+// with a zero byte.
 type userReader struct {
 	fsm.SnapshotReader
 	stream io.Reader

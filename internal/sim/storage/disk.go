@@ -17,33 +17,40 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Disk is a member's log storage: the real segment store on a file system in memory, and the loop
-// around it as events. One Write is in progress at a time, and what is queued during it goes
-// together in the next. On a host the [Volume] does that, and the file system has only snapshots.
+// Disk is a member's log storage: the real segment store on an in-memory file system, with its writer loop simulated
+// as events. One Write is in progress at a time, and the writes queued meanwhile form the next batch. On a shared
+// host the [Volume] holds the log, and this file system has only snapshots.
 type Disk struct {
 	env       *Env
 	snapshots *Snapshots
 	draw      *swarm.Stream
-	reads     *swarm.Stream // for faults of reads
+	reads     *swarm.Stream // decides which reads fail
 	store     logStore      // nil while the member is down
 
 	FS   *vfs.Mem
 	Trap *Trap
-	Hang time.Duration // how much longer the next write takes
-	Held bool          // a script decides when writes end, by [Disk.Finish]
+	// Hang is added to the duration of the next write.
+	Hang time.Duration
+	// Held keeps writes from finishing until a script calls [Disk.Finish].
+	Held bool
 
-	queue  []logmanager.Write
-	flight []logmanager.Write // being written
-	maybe  []logmanager.Write // in progress at the crash: any prefix of their parts may be on disk
-	ticket uint64             // of the write in progress: a completion with another ticket is stale
+	queue []logmanager.Write
+	// flight holds the writes in progress.
+	flight []logmanager.Write
+	// maybe holds the writes that were in progress at the last crash. Any prefix of their parts may be on disk.
+	maybe []logmanager.Write
+	// ticket identifies the write in progress. A completion with another ticket is stale.
+	ticket uint64
 
 	replaced uint64 // how often the disk was replaced
 
-	initial *logmanager.Write // what the next start writes to the volume, which lacks the group
-	waiting int               // writes that the volume has not finished
+	// initial is the first write of a group that the volume does not have yet. The next start stores it.
+	initial *logmanager.Write
+	// waiting counts the member's writes that the volume has not finished.
+	waiting int
 }
 
-// logStore is a log of one group or of many.
+// logStore is either the log of one group, or a log that groups share.
 type logStore interface {
 	logmanager.BoundedStore
 	Prepare() error
@@ -113,8 +120,8 @@ func (d *Disk) Begin(first raft.Configuration) {
 	d.FS.Kill()
 }
 
-// Open opens the store and checks what it holds. If the seed wants a fault, the member loses power
-// while it does; then ok is false, and it is to be opened again after a while.
+// Open opens the store and checks its content. The seed may inject a power loss meanwhile. Then ok is false, and the
+// caller should retry after the duration again.
 func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 	env := d.env
 	if env.Volume != nil {
@@ -267,7 +274,7 @@ func (d *Disk) breakNext(which float64) {
 		return
 	}
 	d.FS.SetSpace(100)
-	_ = d.store.Prepare() // the store notices it here
+	_ = d.store.Prepare() // make the store notice the full disk
 	long := which*float64(len(ops)+1) - float64(len(ops))
 	d.env.After(time.Duration(10*long*float64(d.env.Swarm.Election)), d.makeSpace)
 }
@@ -287,7 +294,7 @@ func (d *Disk) prepare() {
 	}
 }
 
-// Finish completes the write in progress; false: there is none.
+// Finish completes the write in progress, and reports whether there was one.
 func (d *Disk) Finish() bool {
 	writing := !d.Idle()
 	d.finish(d.ticket, false, 0, false)
@@ -305,8 +312,8 @@ func (d *Disk) Hurry() {
 	d.env.After(d.env.Swarm.WriteTime, func() { d.finish(ticket, false, 0, false) })
 }
 
-// Stopped draws what follows after an error has stopped the member: whether it loses power, too,
-// and after how long it is restarted.
+// Stopped draws what happens after an error has stopped the member: whether it also loses power, and when it
+// restarts.
 func (d *Disk) Stopped() (power bool, restart time.Duration) {
 	d.maybe, d.flight = d.flight, nil
 	power = d.draw.Chance(0.5)
@@ -328,7 +335,7 @@ func (d *Disk) Crash(power bool) {
 			d.FS.StopAfter(n)
 		}
 		if how < 0.8 {
-			// the process dies in the middle, or before it learns that the write is done
+			// The process dies during the write, or before it learns that the write is done.
 			_ = d.store.Write(d.flight)
 		}
 		d.maybe, d.flight = d.flight, nil
@@ -357,7 +364,7 @@ func (d *Disk) Fetch(f core.Fetch) {
 			return
 		}
 		if err != nil {
-			entries = nil // they were compacted in the meantime
+			entries = nil // the entries were compacted in the meantime
 		}
 		env.History.Fetched(env.Member, entries)
 		env.Report.Fetches++

@@ -13,35 +13,51 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Env is the member that the storage belongs to, and the cluster around it.
+// Env connects the storage to its member, and to the cluster around it.
 type Env struct {
 	*checkers.Member
 	Seed    uint64
 	Swarm   *swarm.Swarm
 	History *checkers.History
 	Report  *record.Report
-	Volume  *Volume // has its log; nil: it has a log of its own
+	// Volume is the shared log of the member's host. It is nil if the member has its own log.
+	Volume *Volume
 
-	Note   func(what string, nums ...uint64)        // traces an event of the member
-	Clock  func() time.Duration                     // the member's clock
-	After  func(d time.Duration, f func())          // runs f later, unless the member crashes
-	At     func(t time.Duration, f func())          // the same, when the member's clock reaches t
-	Firing func() bool                              // whether faults may happen
-	Fire   func(class swarm.Class, drawn bool) bool // lets a drawn fault happen, if it may
+	// Note adds an event of the member to the trace.
+	Note func(what string, nums ...uint64)
+	// Clock returns the time on the member's clock.
+	Clock func() time.Duration
+	// After runs f after d, and At runs f when the member's clock reaches t, unless the member crashes first.
+	After func(d time.Duration, f func())
+	At    func(t time.Duration, f func())
+	// Firing reports whether faults may be injected.
+	Firing func() bool
+	// Fire reports whether a drawn fault happens, and records it if so.
+	Fire func(class swarm.Class, drawn bool) bool
 
-	News        *member.Storage        // for the member's next turn
-	Levels      *member.Levels         // likewise
-	Arrived     func()                 // follows each change of these two
-	Written     func()                 // instead, if only News.Written has changed
-	FetchFailed func(f member.Fetched) // may stop the member
-	Call        func(f func())         // runs f now, or when the member is no longer paused
+	// News and Levels are inputs for the member's next turn.
+	News   *member.Storage
+	Levels *member.Levels
+	// Arrived must be called after each change to News or Levels.
+	Arrived func()
+	// Written replaces Arrived if only News.Written has changed.
+	Written func()
+	// FetchFailed reports a read error, which may stop the member.
+	FetchFailed func(f member.Fetched)
+	// Call runs f now, or when the member is no longer paused.
+	Call func(f func())
 
-	Powerless func(err error) bool // if the file system has lost power, takes the member down
-	Fails     func(err error)      // fails the member
-	Abandon   func(restore uint64) // proposes to abort a restore
-	MayDamage func() bool          // whether a snapshot of the member may be damaged now
+	// Powerless crashes the member if err means that the file system has lost power, and reports whether it did.
+	Powerless func(err error) bool
+	// Fails stops the member with an error.
+	Fails func(err error)
+	// Abandon proposes to abort a restore.
+	Abandon func(restore uint64)
+	// MayDamage reports whether a snapshot of the member may be damaged now.
+	MayDamage func() bool
 
-	UserMachine func() fsm.StateMachine // a new one, nil: there is no user
+	// UserMachine returns a new instance of the user's state machine, or nil if there is none.
+	UserMachine func() fsm.StateMachine
 
 	// Carry sends a request to the member at an address, and calls handle with each reply.
 	Carry func(addr string, request []byte, handle func(reply []byte))
@@ -59,7 +75,7 @@ func New(env Env) (*Disk, *Snapshots) {
 
 func (env *Env) group() raft.GroupID { return env.Swarm.Limits.Group }
 
-// report has change add to the member's inputs, as soon as the member is not paused.
+// report runs change, which adds to the member's inputs, as soon as the member is not paused.
 func (env *Env) report(change func()) {
 	env.Call(func() {
 		change()
@@ -73,12 +89,13 @@ func (env *Env) check(ok bool, invariant, format string, args ...any) {
 
 // Trap is a crash that happens in the middle of the next write or step.
 type Trap struct {
-	Part  float64 // of its duration that passes before the crash
+	// Part is the fraction of the operation's duration that passes before the crash.
+	Part  float64
 	Crash func()
 }
 
-// spring triggers a trap during an operation that begins now. It returns the trap that is still
-// set.
+// triggerTrap schedules a trap's crash during an operation that begins now. It returns nil, or t if the trap stays
+// armed.
 func (env *Env) spring(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t

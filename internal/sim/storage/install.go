@@ -12,19 +12,22 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// install carries out one [member.Install] with the real store. Its requests travel on links that
-// lose, repeat, delay, damage and mix up replies.
+// install carries out one [member.Install] with the real store. Its requests travel on links that lose, duplicate,
+// delay, corrupt and swap replies.
 type install struct {
 	core.Install
-	s         *Snapshots
-	machine   *member.Install
-	onDisk    snapshot.Installation // the last one that was opened; nil: none
+	s       *Snapshots
+	machine *member.Install
+	// onDisk is the installation that was opened last, or nil.
+	onDisk    snapshot.Installation
 	published raft.SnapshotMeta
-	wakeAt    time.Duration // on the schedule's clock, see [Snapshots.scheduleClock]
-	gone      bool          // the source has said that it does not have the snapshot
+	// wakeAt is when the next timer fires, on [Snapshots.scheduleClock].
+	wakeAt time.Duration
+	// gone is set once the source has replied that it does not have the snapshot.
+	gone bool
 }
 
-// Install starts to install a snapshot, and aborts the current install. What is on disk stays.
+// Install aborts the current install, and starts next unless it is zero. Data that is already on disk stays.
 func (s *Snapshots) Install(next core.Install) {
 	if i := s.install; i != nil {
 		s.install = nil
@@ -43,7 +46,7 @@ func (s *Snapshots) Install(next core.Install) {
 
 func (i *install) current() bool { return i.s.install == i }
 
-// run does what the machine wants now.
+// run carries out the steps of the install's state machine until it has to wait.
 func (i *install) run() {
 	s, env := i.s, i.s.env
 	for i.current() {
@@ -82,7 +85,7 @@ func (i *install) run() {
 
 var errNoReply = errors.New("no reply in time")
 
-// send sends a request. The machine gets every reply, also a second one and a late one.
+// send sends a request. The install's state machine gets every reply, even a duplicate or a late one.
 func (i *install) send(request member.InstallRequest) {
 	i.s.env.Carry(i.Addr, request.Bytes, func(reply []byte) {
 		i.s.run(func() error { return i.handle(request, reply, nil) }, i.onHandled)
@@ -145,7 +148,7 @@ func (i *install) onPublished(err error) {
 	r, err := s.Files.Open(i.published.Last)
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,
 		err)
-	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { // the loop is busy
+	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { // the member's loop may be busy for a while
 		s.installEnded(member.InstallEnd{Meta: i.published, Reader: r})
 	})
 	s.collect()

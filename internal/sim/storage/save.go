@@ -13,8 +13,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// save is a snapshot being taken: the state is pinned, and written step by step while entries are
-// applied.
+// save is a snapshot being taken. A point-in-time copy of the state is written step by step while entries continue to
+// be applied.
 type save struct {
 	s     *Snapshots
 	cut   apply.Cut
@@ -39,8 +39,8 @@ func (s *Snapshots) SetPolicy(every int) {
 	s.wakeSaver()
 }
 
-// overdue reports whether the policy must have wanted a snapshot by now, whatever its threshold is.
-// After a snapshot for another member, and after a failure, it waits for a while.
+// overdue reports whether the policy must have called for a snapshot by now, whatever random threshold it drew. It is
+// false while the schedule pauses after a failure, or after a snapshot for another member.
 func (s *Snapshots) overdue() bool {
 	if at, waits := s.schedule.Deadline(); waits && at > s.scheduleClock() {
 		return false
@@ -58,7 +58,7 @@ func (s *Snapshots) Applied() {
 	}
 }
 
-// Offer makes a snapshot due, for the core.
+// Offer schedules a snapshot that the core has requested for a follower.
 func (s *Snapshots) Offer() {
 	s.schedule.Offer()
 	s.wakeSaver()
@@ -71,13 +71,13 @@ func (s *Snapshots) ReplaceDamaged() {
 	}
 }
 
-// MakeRoom makes a snapshot due, because the log needs room.
+// MakeRoom schedules a snapshot because the log needs space.
 func (s *Snapshots) MakeRoom() {
 	s.schedule.Replace()
 	s.wakeSaver()
 }
 
-// Request makes a snapshot due, for a user.
+// Request schedules a snapshot that a user has requested.
 func (s *Snapshots) Request() {
 	s.schedule.Ask(s.base != nil && s.draw.Chance(0.5))
 	s.wakeSaver()
@@ -85,7 +85,7 @@ func (s *Snapshots) Request() {
 
 func (s *Snapshots) wakeSaver() { s.env.After(0, s.runSaver) }
 
-// runSaver does what the schedule wants now.
+// runSaver begins a snapshot if the schedule calls for one, or else sets a timer for the schedule's deadline.
 func (s *Snapshots) runSaver() {
 	for rounds := 0; ; rounds++ {
 		newest, _ := s.Files.Newest()
@@ -119,7 +119,7 @@ func (s *Snapshots) end(err error) {
 	}
 }
 
-// begin begins a snapshot of everything that is applied, unless the state can't be pinned.
+// begin starts a snapshot of the applied state, unless that state can't be captured now.
 func (s *Snapshots) begin() (begun bool) {
 	env := s.env
 	env.check(s.save == nil, "I31 bounds", "m%d takes two snapshots at once", env.Index)
@@ -200,8 +200,9 @@ func (v *save) published() {
 	s.collect()
 }
 
-// reportOldest keeps the reports in order, as the one goroutine does that saves. A mark and the
-// snapshot after it may have the same index.
+// reportOldest reports the oldest unreported snapshot. That keeps the reports in order, as the single saving
+// goroutine does in production. Order matters because a metadata-only snapshot and the next snapshot may have the
+// same index.
 func (s *Snapshots) reportOldest() {
 	meta := s.unreported[0]
 	s.unreported = s.unreported[1:]
@@ -222,14 +223,14 @@ func (s *Snapshots) reportSaved(meta raft.SnapshotMeta) {
 	s.env.report(func() { s.env.News.AddSaved(meta) })
 }
 
-// The steps.
+// The steps of a save.
 
 func (v *save) create() (err error) {
 	v.w, err = v.s.Files.Create(v.cut.Meta())
 	return err
 }
 
-// write writes the next part of the stream, if what is left is divided into n parts.
+// write returns a step that writes 1/n of the remaining stream.
 func (v *save) write(n int) func() error {
 	return func() error {
 		size := len(v.state.Stream) / n
@@ -239,7 +240,8 @@ func (v *save) write(n int) func() error {
 	}
 }
 
-// addFile adds a file of the state machine, which then removes its own name of it.
+// addFile writes one cell to a file and adds that file to the snapshot. It then removes the original name, as a state
+// machine would.
 func (v *save) addFile(i int) error {
 	files := v.s.disk.FS
 	name := fmt.Sprintf("cell-%d-%d", i, v.cut.Last.Index)

@@ -19,9 +19,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Snapshots holds the snapshots of a member, and the state machine that is loaded from them. The
-// machines of package member decide, and the store is the real one. What package snapshotter does
-// in goroutines is a chain of steps here.
+// Snapshots holds a member's snapshots, and the state machine that is loaded from them. It uses the real store,
+// driven by package member's state machines. The goroutines of package snapshotter are simulated as chains of steps.
 type Snapshots struct {
 	env  *Env
 	disk *Disk
@@ -29,34 +28,53 @@ type Snapshots struct {
 
 	Files   *snapshot.Files // nil while the member is down
 	Machine *register.Machine
-	base    *register.Database // keeps the state while the member is down; nil: there is none
-	lost    *register.Database // the same, with a state that was lost
-	Applier *apply.Applier     // the real one, with the machine
+	// database is the state machine if it persists its own state, and survives while the member is down. Otherwise it
+	// is nil.
+	base *register.Database
+	// lostDatabase is the database that Damage took away, which Repair may put back.
+	lost *register.Database
+	// Applier is the production applier, which runs Machine.
+	Applier *apply.Applier
 	Trap    *Trap
 	// Restored is the last entry of the newest snapshot that replaced the state while the member ran.
 	Restored raft.Index
-	Held     bool // steps wait until a script calls [Snapshots.Release]
+	// Held makes steps wait until a script calls [Snapshots.Release].
+	Held bool
 
-	schedule    *member.SaveSchedule
-	every       int                 // entries between two snapshots, on average; 0: no policy
-	wakeSaverAt time.Duration       // on the schedule's clock, see [Snapshots.scheduleClock]
-	save        *save               // in progress; nil: none
-	saved       raft.SnapshotMeta   // the newest one that was reported to the core
-	unreported  []raft.SnapshotMeta // those that are about to be, oldest first
+	schedule *member.SaveSchedule
+	// every is the mean number of entries between two snapshots, or 0 for no automatic snapshots.
+	every int
+	// wakeSaverAt is when the saver's timer fires, on [Snapshots.scheduleClock].
+	wakeSaverAt time.Duration
+	// save is the snapshot being taken, or nil.
+	save *save
+	// saved is the newest snapshot that was reported to the core.
+	saved raft.SnapshotMeta
+	// unreported holds the saved snapshots that are about to be reported, oldest first.
+	unreported []raft.SnapshotMeta
 
-	install     *install        // in progress; nil: none
-	lastInstall *member.Install // the same one, or the one before
+	// install is the install in progress, or nil.
+	install *install
+	// lastInstall is the state machine of the current or most recent install.
+	lastInstall *member.Install
 
-	steps  []*step // not carried out yet
+	// steps holds the scheduled steps that have not run yet.
+	steps  []*step
 	parked []func()
-	reply  []byte // the last one that was served
+	// reply is the last reply that Serve produced.
+	reply []byte
 
-	flips       []flip     // the damage that was done to the snapshots
-	refused     bool       // the member could not start
-	newest      raft.Index // of the snapshots that were published
-	damagedUpTo raft.Index // no later one is damaged
+	// flips lists the bits that were flipped in snapshot files.
+	flips []flip
+	// refused is set if the member could not start.
+	refused bool
+	// newest is the index of the newest published snapshot.
+	newest raft.Index
+	// No snapshot after damagedUpTo is damaged.
+	damagedUpTo raft.Index
 
-	leftByTrial raft.Index // of the state that the last interrupted trial has left
+	// leftByTrial is the last index of the state that the last interrupted trial restore left behind.
+	leftByTrial raft.Index
 }
 
 // Idle reports whether nothing is in progress or overdue.
@@ -91,7 +109,8 @@ func (s *Snapshots) newDatabase() {
 	}
 }
 
-// At returns the last entry that the state machine or the applier has.
+// At returns the index of the last entry in the state, according to the applier or the state machine, whichever is
+// later.
 func (s *Snapshots) At() raft.Index { return max(s.Applier.Applied(), s.Machine.Last) }
 
 func (s *Snapshots) openIn(files vfs.FS) (*snapshot.Files, error) {
@@ -148,8 +167,8 @@ func (s *Snapshots) Release() {
 	s.parked = nil
 }
 
-// crash lets one of the pending steps get as far as was drawn, before the member goes down. The
-// file system may have stopped before.
+// crash runs one of the pending steps, up to a random point, before the member goes down. The file system may already
+// have stopped.
 func (s *Snapshots) crash() {
 	how, which, n := s.draw.Unit(), s.draw.Unit(), s.draw.Pick(14)
 	if s.Files != nil && len(s.steps) > 0 && how < 0.8 {
@@ -223,28 +242,27 @@ func (s *Snapshots) storeClock() time.Duration {
 	return time.Duration(float64(s.env.Clock()) * s.env.Swarm.SnapshotClockRate)
 }
 
-// scheduleSpeed is how much faster than the member's the clock of its schedule and its installs
-// runs: a second takes a quarter of an election timeout, so that pauses of up to a minute end
-// within the run.
+// scheduleSpeed returns how much faster scheduleClock runs than the member's clock. One second takes a quarter of an
+// election timeout, so that pauses of up to a minute end within the run.
 func (s *Snapshots) scheduleSpeed() time.Duration {
 	return max(4*time.Second/s.env.Swarm.Election, 1)
 }
 
-// scheduleClock is that clock.
+// scheduleClock is the clock for the snapshot schedule and for installs.
 func (s *Snapshots) scheduleClock() time.Duration { return s.env.Clock() * s.scheduleSpeed() }
 
-// at runs f when that clock shows t.
+// at runs f when scheduleClock shows t.
 func (s *Snapshots) at(t time.Duration, f func()) {
 	s.env.At((t+s.scheduleSpeed()-1)/s.scheduleSpeed(), f)
 }
 
-// expect accepts no errors but injected ones.
+// expect fails the run if err is an error that the simulator did not inject.
 func (s *Snapshots) expect(what string, err error) {
 	s.env.check(err == nil || Injected(err), "disk", "m%d: %s: %v", s.env.Index, what, err)
 }
 
-// audit checks, now and then, what a power loss at this moment would leave: a sound snapshot that
-// covers what the log lacks.
+// audit occasionally checks that a power loss at this moment would leave a valid snapshot that covers all compacted
+// entries.
 func (s *Snapshots) audit() {
 	env := s.env
 	look, keep := s.draw.Chance(env.Swarm.AuditRate), s.disk.keepOf(s.draw)
@@ -301,7 +319,7 @@ func (s *Snapshots) Damage() {
 	if err == nil && dir != "" {
 		names, err = s.disk.FS.List(dir)
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { // a mark has no state
+	names = slices.DeleteFunc(names, func(name string) bool { // a metadata-only snapshot has no state to damage
 		return name == "state" && strings.Contains(dir, "mark-")
 	})
 	if err != nil || len(names) == 0 || !env.Fire(swarm.Damage, true) {
@@ -329,7 +347,7 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 // EverDamaged reports whether a bit of a snapshot was inverted, or the database was lost.
 func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lost != nil }
 
-// Damaged reports whether that has happened, and no later snapshot has made up for it.
+// Damaged reports whether a snapshot or the database was damaged, and no later snapshot has replaced it.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
 
 // notePublished notes that a snapshot is durable, whether it was taken here or installed.
@@ -348,9 +366,9 @@ func (s *Snapshots) Repair() {
 	if s.lost != nil && s.base.Last == 0 {
 		s.base, s.lost = s.lost, nil
 	}
-	for _, f := range slices.Backward(s.flips) { // two may have met the same byte
+	for _, f := range slices.Backward(s.flips) { // undo in reverse order, because two flips may have hit the same byte
 		if b, ok := s.byteAt(f.name, f.at); !ok || b != f.left {
-			continue // another snapshot of the same entries has replaced it
+			continue // another snapshot of the same entries has replaced the file
 		}
 		err := s.disk.FS.FlipBit(f.name, f.at, f.bit)
 		s.env.check(err == nil || errors.Is(err, fs.ErrNotExist), "disk", "m%d: mend %s: %v",
@@ -389,8 +407,8 @@ func (s *Snapshots) ReadAll() {
 	}
 }
 
-// Refuse notes that the member can't start: its log begins after the last index of its newest
-// snapshot, or ends before its database.
+// Refuse records that the member can't start, because its log begins after its newest snapshot, or ends before its
+// database.
 func (s *Snapshots) Refuse(stored *logmanager.Stored, newest raft.SnapshotMeta, err error) {
 	env := s.env
 	lacks := errors.Is(err, raft.ErrCorrupt) && stored.Base.Index > newest.Last.Index

@@ -20,8 +20,8 @@ func (s *Snapshots) scratch() *snapshot.Files {
 	return files
 }
 
-// WrongFile returns a sound backup of this group that another program has written. The state
-// machine finds out when it has replaced a part of its state.
+// WrongFile returns a valid backup of this group in another program's format. The state machine notices that only
+// after it has replaced part of its state.
 func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	files := s.scratch()
 	w, err := files.Create(meta)
@@ -34,12 +34,12 @@ func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	return b.Bytes()
 }
 
-// Try carries out the trial of a backup, unless the snapshot for it can't be taken now. If it is
-// interrupted, the member fails while its state machine holds the backup.
+// Try runs a trial restore of a backup, unless the member's own snapshot can't be taken first. If interrupted is set,
+// the member fails while its state machine holds the backup.
 func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.Verdict {
 	backup, err := s.scratch().Stage()
 	s.expect("stage", err)
-	_, _ = backup.Write(content) // Verify would fail
+	_, _ = backup.Write(content) // Verify reports any error
 	s.expect("verify", backup.Verify())
 	v := member.Trial{
 		Store: s.Files, Save: s.saveAtOnce, Damaged: s.ReplaceDamaged,
@@ -86,8 +86,8 @@ func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	return v.meta, nil
 }
 
-// onTrial reports whether the database holds what an interrupted trial has left. It can't do
-// without its snapshot then.
+// onTrial reports whether the database still holds the state that an interrupted trial restore left. The member then
+// depends on its snapshot.
 func (s *Snapshots) onTrial() bool {
 	return s.base != nil && s.leftByTrial > 0 && s.base.Last == s.leftByTrial
 }

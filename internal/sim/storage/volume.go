@@ -16,10 +16,14 @@ import (
 
 // Host is the process that a [Volume] belongs to.
 type Host struct {
-	After   func(d time.Duration, f func()) // runs f later, unless the process ends
-	Crash   func(power bool)                // ends it for a while
-	Shed    func([]raft.GroupID)            // asks groups to shorten their logs
-	Refused func(raft.GroupID, error)       // ends a member whose write does not fit its log
+	// After runs f after d, unless the process ends first.
+	After func(d time.Duration, f func())
+	// Crash ends the process, and restarts it later.
+	Crash func(power bool)
+	// Shed asks groups to compact their logs.
+	Shed func([]raft.GroupID)
+	// Refused stops a member whose write is inconsistent with its log.
+	Refused func(raft.GroupID, error)
 	Count   func(what string)
 }
 
@@ -28,19 +32,21 @@ type Host struct {
 type Volume struct {
 	host  Host
 	draw  *swarm.Stream
-	disks []*Disk // of the members, running or not
+	disks []*Disk // one for each member, running or not
 	fs    *vfs.Mem
 	store *logmanager.Shared // nil while the host is down
 
-	queue, flight      shard.Batch[*Disk]
-	queuedAt, flightAt time.Duration // when the first write of each came, by the host's clock
-	ticket             uint64        // of the write in progress
+	queue, flight shard.Batch[*Disk]
+	// queuedAt and flightAt are when the first write in queue and in flight arrived, on the host's clock.
+	queuedAt, flightAt time.Duration
+	ticket             uint64 // identifies the write in progress
 	reclaiming         bool
-	short              bool // of space
+	short              bool // free space is limited
 	interrupted        bool // the write in progress waits for space
 	room               int64
 
-	Held bool // no write ends before [Volume.Release], or a restart
+	// Held keeps writes from finishing until [Volume.Release] or a restart.
+	Held bool
 	// Reclaims is called before each change to a file while groups are moved and segments are freed.
 	// If it returns true, the power fails there.
 	Reclaims func() bool
@@ -57,11 +63,11 @@ func NewVolume(h Host, draw *swarm.Stream) *Volume {
 // Replace empties the volume of a host that is down. Each member needs [Disk.Replace].
 func (v *Volume) Replace() {
 	if v.fs = vfs.NewMem(rand.New(&v.draw.Pcg)); v.draw.Chance(0.5) {
-		v.fs.UseDirectWrites(1024) // and segments are reused
+		v.fs.UseDirectWrites(1024) // this also makes the store reuse segments
 	}
 }
 
-// env is for what all members of the host have in common.
+// env returns the first member's Env, for the settings that all members of the host share.
 func (v *Volume) env() *Env { return v.disks[0].env }
 
 func (v *Volume) openIn(files vfs.FS) (*logmanager.Shared, error) {
@@ -70,8 +76,8 @@ func (v *Volume) openIn(files vfs.FS) (*logmanager.Shared, error) {
 	return logmanager.OpenShared(files, "log", o)
 }
 
-// Open opens the store, perhaps after an attempt during which the power fails. It checks the logs
-// of all groups, also of those that won't be started.
+// Open opens the store, possibly after an attempt during which the power fails. It checks the logs of all groups,
+// including groups that won't be started.
 func (v *Volume) Open() {
 	env := v.env()
 	v.fs.SetSpace(-1)
@@ -117,13 +123,14 @@ func (v *Volume) load(d *Disk) logmanager.Stored {
 	return stored
 }
 
-// Remove deletes the log of a member that is down, and whose disk is idle. It needs [Disk.Replace].
+// Remove deletes the log of a member that is down and has no write in progress. The caller must then call
+// [Disk.Replace].
 func (v *Volume) Remove(d *Disk) {
 	err := v.store.Remove(d.env.group(), nil)
 	d.env.check(err == nil, "disk", "m%d: remove: %v", d.env.Index, err)
 }
 
-// Add queues a write of a member. [Volume.Start] follows the last one of a turn.
+// Add queues a member's write. Call [Volume.Start] after the last write of a turn.
 func (v *Volume) Add(d *Disk, w logmanager.Write) {
 	if len(v.queue.Writes) == 0 {
 		v.queuedAt = d.env.Clock()
@@ -211,7 +218,7 @@ func (v *Volume) finish() {
 	v.Start()
 }
 
-// written notes a durable write. It may be that of a member that has ended since.
+// written records a durable write. The member may have stopped since it requested the write.
 func (d *Disk) written(w *logmanager.Write) {
 	env := d.env
 	d.waiting--
@@ -277,13 +284,13 @@ func (v *Volume) SetSpace(bytes int64) {
 	v.env().check(err == nil, "disk", "m%d: prepare: %v", v.env().Index, err)
 }
 
-// Room returns how much the members may still write.
+// Room returns how many more bytes the members may write.
 func (v *Volume) Room() int64 { return v.room }
 
 // Accepts reports whether a member's log can be loaded, created or removed without waiting.
 func (v *Volume) Accepts(d *Disk) bool { return d.Idle() && !v.short && !v.interrupted }
 
-// disturb is the default of Reclaims.
+// disturb is the default for Reclaims. It occasionally audits the volume, or injects a power loss.
 func (v *Volume) disturb() bool {
 	if v.draw.Chance(0.02) {
 		v.Audit()

@@ -12,10 +12,10 @@ const (
 	removed = "I97 nothing removed returns"
 )
 
-// Bounded is the invariant about the room that a shared log takes.
+// Bounded is the invariant that limits the size of a shared log.
 const Bounded = "I98 the shared log is bounded"
 
-// findIn reads the member's part of a shared log. It returns false if there rightly is none.
+// findIn reads the member's part of a shared log. It returns false if the group is correctly absent.
 func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, checkers.Shadow, bool) {
 	env, group := d.env, d.env.group()
 	stored, err := store.Load(group)
@@ -41,10 +41,10 @@ func (v *Volume) Audit() {
 	}
 }
 
-// CheckSize compares the size of the files with that of the entries that the history knows to be
-// live: three times that, four segments of slack, the last one and the spare.
+// CheckSize checks the size of the log's files. The limit is three times the size of the live entries, plus four
+// segments of slack, the last segment and the spare.
 func (v *Volume) CheckSize() {
-	const overhead, otherFiles = 300, 5 << 10 // of a group; the lock and the watermark
+	const overhead, otherFiles = 300, 5 << 10 // overhead is per group; otherFiles are the lock and the watermark
 	env, live := v.env(), 0
 	for _, d := range v.disks {
 		live += d.env.History.Bytes(d.env.Member) + overhead

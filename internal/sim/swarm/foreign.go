@@ -22,7 +22,7 @@ func (w *Swarm) MakeForeign() {
 
 // ID returns the id of a machine.
 func (w *Swarm) ID(machine int) raft.PeerID {
-	if w.Limits.Foreign { // it is made of the address
+	if w.Limits.Foreign { // such a library derives the ID from the address
 		return raft.PeerID(fmt.Sprintf("m%d_1", machine))
 	}
 	return raft.PeerID(fmt.Sprintf("m%d", machine))

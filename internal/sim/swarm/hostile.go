@@ -7,10 +7,10 @@ import "time"
 // other.
 type Hostile struct {
 	On      bool
-	Learner bool          // at first it is a learner
-	Removed bool          // and is removed soon
-	Gap     time.Duration // mean time between two of its messages
-	Replays float64       // share of messages that it repeats as it received them
+	Learner bool          // the machine starts as a learner
+	Removed bool          // the learner is removed soon
+	Gap     time.Duration // mean time between two forged messages
+	Replays float64       // fraction of messages that replay a received message
 }
 
 func (w *Swarm) drawHostile(r *Stream) {

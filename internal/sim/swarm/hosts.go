@@ -8,12 +8,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Hosts is what a seed draws for its machines with several groups.
+// Hosts holds the parameters that a seed draws for the phase with shared hosts.
 type Hosts struct {
-	Groups    []Swarm       // they agree in all that belongs to machines and links
-	Sleepless uint          // the machines that exchange no Host heartbeats, as bits
-	Fills     bool          // the first group fills segments, so that the others are moved
-	Gap       time.Duration // mean time between the faults that only hosts have
+	// Groups holds each group's parameters. Those that concern machines and links are the same in all groups.
+	Groups []Swarm
+	// Sleepless is a bit mask of the machines that exchange no Host heartbeats.
+	Sleepless uint
+	// Fills makes the first group fill log segments, so that the other groups' entries are moved.
+	Fills bool
+	// Gap is the mean time between the faults that only hosts have.
+	Gap time.Duration
 }
 
 // GroupSeed returns the seed of one of the groups on the hosts.
@@ -43,15 +47,15 @@ func DrawHosts(seed uint64) Hosts {
 	return h
 }
 
-// shareMachines turns the swarm of one group into what several have in common. Each of them causes
-// faults, which hit the others, too. Between faults there must be time to fall asleep.
+// shareMachines adapts one group's parameters for use by several groups. Each group injects faults that also hit the
+// others, so faults become rarer, which leaves time to fall asleep in between.
 func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.Length = r.Between(12*w.Election, 32*w.Election)
 	w.Heartbeat = w.Election / time.Duration(4+r.Pick(3))
 	w.Limits.HeartbeatInterval, w.Limits.SuspicionTimeout = w.Heartbeat, 3*w.Heartbeat
 	rarer := time.Duration(groups * r.Number(1, 8))
 	for c := range Classes {
-		if c != Restore && c != Snap { // these concern one group, which has few entries
+		if c != Restore && c != Snap { // these two affect only one group, which has few entries
 			w.Gap[c] *= rarer
 		}
 	}
@@ -66,12 +70,12 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.SegmentBytes = r.Number(2048, 3072)
 }
 
-// drawTenant draws what a group does not share. Most groups are idle most of the time.
+// drawTenant draws the parameters that a group does not share with others. Most groups are idle most of the time.
 func (w *Swarm) drawTenant(r *Stream, machines int, fills bool) {
 	w.Members = [...]int{1, 2, 3, 3, 3, 3, 3, machines, machines, machines}[r.Pick(10)]
 	w.Clients, w.Visitors, w.Watcher = r.Pick(3), r.Pick(8)/7, false
 	w.ThinkTime = r.Between(w.Election, 20*w.Election)
-	if reads := r.Chance(0.3); reads && w.Leases.On { // while leases lapse, and soon after
+	if reads := r.Chance(0.3); reads && w.Leases.On { // read while leases expire, and soon after
 		w.Clients, w.ReadShare, w.FollowLeader, w.ThinkTime = 1, 0.9, 0.8, w.Election/2
 	}
 	if fills {

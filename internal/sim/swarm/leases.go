@@ -2,19 +2,19 @@ package swarm
 
 import "time"
 
-// Leases is what a seed draws about leases, and about all that goes by the clock of one member.
+// Leases holds the parameters that a seed draws for leases, and for other reads that depend on one member's clock.
 type Leases struct {
 	On       bool          // clients read in every mode
-	Reads    uint          // the machines with Options.LeaseReads, as bits
+	Reads    uint          // bit mask of the machines with Options.LeaseReads
 	Work     float64       // probability that a member has work that only the leader may do
-	Local    float64       // share of the reads that ask nobody if they can
-	MaxStale time.Duration // the longest that a read allows
+	Local    float64       // fraction of reads that are served locally if possible
+	MaxStale time.Duration // the longest staleness that a read allows
 }
 
-// ClockDrift is the share of a lease that the simulated clocks may be wrong by. Half of it goes to
-// suspensions that nobody notices: the wall clock may be wrong by a quarter in either direction.
-// The other half must cover rates of 0.9 to 1.1. So a lease takes at most 0.8/0.9 of an election
-// timeout, and a promise at least 1/1.1.
+// ClockDrift is the fraction of a lease by which the simulated clocks may be wrong. Half of it covers unnoticed
+// suspensions, because the wall clock may be off by a quarter in either direction. The other half must cover clock
+// rates of 0.9 to 1.1. So a lease lasts at most 0.8/0.9 of an election timeout, and a follower's lease promise at
+// least 1/1.1.
 const ClockDrift = 0.4
 
 func (w *Swarm) drawLeases(r *Stream) {

@@ -1,6 +1,6 @@
 package swarm
 
-// drawMachines draws what the state machines are like, beside being databases or not.
+// drawMachines draws which state machines apply batches, and whether result types vary.
 func (w *Swarm) drawMachines(r *Stream) {
 	on, everywhere, some := r.Chance(0.6), r.Chance(0.5), uint(r.Pick(1<<(maxMachines+1)))
 	if everywhere {

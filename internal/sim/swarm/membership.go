@@ -8,14 +8,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Membership is what a seed draws about changes of the membership and of leadership.
+// Membership holds the parameters that a seed draws for membership changes and leadership transfers.
 type Membership struct {
-	Changes    bool          // whether there are any
+	Changes    bool          // the operator makes requests in this run
 	Spares     int           // machines outside the first configuration
 	Gap        time.Duration // mean time between two requests
 	Patience   time.Duration // longest time that a caller waits for a change
 	Astray     float64       // probability of asking a member that does not lead
-	Users      float64       // probability of a call on any member, which asks the leader
+	Users      float64       // probability that a request is a user's call, which any member forwards
 	Transfers  float64       // probability that a request is a transfer of leadership
 	Sense      float64       // probability that an edit makes sense for the configuration
 	Moves      float64       // probability that a machine moves to its new address
@@ -63,7 +63,7 @@ func (w *Swarm) drawMembership(r *Stream) {
 	w.Gap[Away], w.Span[Away] = w.Length/4, w.Election
 }
 
-// Priority draws a priority: mostly none, seldom that of a peer that must not lead.
+// Priority draws a member's priority. It is often 0, and rarely NeverLeader.
 func (w *Swarm) Priority(draw *Stream) int {
 	p := [...]int{0, 0, 0, 1, 2, 2, 3, raft.NeverLeader}[draw.Pick(8)]
 	if !w.Membership.Priorities {

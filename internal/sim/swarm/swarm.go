@@ -32,14 +32,14 @@ const (
 	CrashInBoot               // power loss while the store is being opened
 	CrashAll                  // every member loses power at once
 	Storm                     // one member crashes again and again
-	Pause                     // a member stands still, and then finds that its clock has moved on
+	Pause                     // a member is paused, and then finds that its clock has moved on
 	SlowWrite                 // a write takes up to a second
 	Stall                     // a write takes 1 to 20 election timeouts
-	WriteError                // a write fails: the member must stop; or a read of old entries
+	WriteError                // a write fails and stops the member, or a read of old entries fails
 	SlowApply                 // the state machine takes long
 	// With snapshots only:
 	Corrupt         // a byte of a chunk of a snapshot, or of the request for it, changes on its way
-	WrongReply      // the reply is the one to another request
+	WrongReply      // a snapshot request gets the reply to another request
 	SnapshotError   // a file operation fails while a snapshot is taken or installed
 	Damage          // a bit of a snapshot on disk flips while the member is down
 	Lag             // a member is cut off long enough to need a snapshot
@@ -53,21 +53,20 @@ const (
 	Noticed // a process dies, and its peers notice that the connections end
 	Lane    // one lane of a link is cut: entries, control messages or fetches
 	Hang    // a state machine does not return until the member restarts
-	// A member restarts with an empty directory, or with an older copy of it. The others suffice to
-	// decide.
+	// LoseDisk restarts a member with an empty data directory, or with an older copy, if the others are a quorum.
 	LoseDisk
 	// With leases only:
 	Suspend  // a machine is suspended: its monotonic clock stands still, and the wall clock does not
 	SetClock // a wall clock is set forward or back
-	// An operator changes the timeouts and the snapshot policy of running members.
+	// Tune changes the timeouts and the snapshot policy of running members.
 	Tune
-	Away // with changes only: a voter is cut off until the faults end, and misses them
+	Away // a voter is cut off until the faults end, and misses membership changes
 	// Lasting faults, while a majority is healthy:
 	DeadLink    // a link delivers nothing in one direction
-	DeadLane    // the same, for entries only or for control messages only
+	DeadLane    // a link drops only entries, or only control messages, in one direction
 	DeadDisk    // no write to the log ends
 	DeadMachine // a state machine does not return
-	DeadMember  // it is switched off
+	DeadMember  // a member is switched off
 	// From a hostile machine, until the end:
 	Forged  // a false message
 	Classes // the number of classes
@@ -88,19 +87,19 @@ func (c Class) String() string {
 // Lasting reports whether the fault lasts until the cluster heals.
 func (c Class) Lasting() bool { return c >= DeadLink }
 
-// Swarm is everything that a seed draws before its run. Constant fault rates miss what such swarms
-// find.
+// Swarm holds all parameters that a seed draws before its run. Varying them between runs (swarm testing) finds
+// defects that constant fault rates miss.
 type Swarm struct {
-	Members   int // of the first configuration
+	Members   int // number of initial voters
 	Clients   int
 	Keys      int
-	Length    time.Duration // of the safety phase
+	Length    time.Duration // duration of the safety phase
 	Election  time.Duration
 	Heartbeat time.Duration
 
 	On   [Classes]bool          // which faults may happen
 	Rate [Classes]float64       // probability, for faults of single messages and writes
-	Gap  [Classes]time.Duration // mean time between episodes, for the others
+	Gap  [Classes]time.Duration // mean time between episodes, for the other faults
 	Span [Classes]time.Duration // longest duration of an episode or delay
 
 	// LinkBytesPerSecond is the speed of a link in each direction; 0: unlimited. A message that would
@@ -108,13 +107,13 @@ type Swarm struct {
 	LinkBytesPerSecond int
 	LinkQueueBytes     int
 
-	LinkDelay   time.Duration // mean
+	LinkDelay   time.Duration // mean delay of a message
 	SendDelay   time.Duration // longest time between an output and its messages leaving
-	WriteTime   time.Duration // mean
-	ApplyTime   time.Duration // mean
-	FetchTime   time.Duration // mean
-	RestartTime time.Duration // longest
-	Linger      float64       // probability that an output is not taken right after an input
+	WriteTime   time.Duration // mean duration of a log write
+	ApplyTime   time.Duration // mean duration of applying a batch
+	FetchTime   time.Duration // mean duration of a log read
+	RestartTime time.Duration // longest time until a crashed member restarts
+	Linger      float64       // probability that a turn is delayed, so that inputs accumulate
 	CutInFlight bool          // a cut also loses messages in flight
 	Prepare     float64       // probability that a spare segment is prepared after a write
 
@@ -126,19 +125,19 @@ type Swarm struct {
 	ValueBytes   int
 	FollowLeader float64
 	Visitors     int  // clients that use sessions
-	Watcher      bool // the first client only reads, impatiently, from members that believe they lead
+	Watcher      bool // the first client only reads, with a short timeout, from apparent leaders
 	SameJitter   bool // two members draw the same random election timeouts
 
-	Snapshots         bool          // whether members take any
-	SnapshotEvery     int           // mean number of entries between two snapshots; 0: no policy
+	Snapshots         bool          // members take snapshots in this run
+	SnapshotEvery     int           // mean number of entries between two snapshots, or 0
 	KeepSnapshots     int           // how many snapshots a member keeps
 	SnapshotTime      time.Duration // mean time of one step
-	SnapshotClockRate float64       // how much faster the clock runs by which snapshots are removed
+	SnapshotClockRate float64       // speedup of the clock that expires unused snapshots
 	SnapshotPadding   int           // extra bytes in each snapshot
-	Databases         uint          // the machines whose state machine keeps its state itself, as bits
+	Databases         uint          // bit mask of the machines that persist their own state
 	AuditRate         float64       // probability of checking what a power loss would leave on disk
 
-	Batchers uint // the machines whose state machine applies batches, as bits
+	Batchers uint // bit mask of the machines that apply batches
 	Results  checkers.Results
 
 	Membership Membership
@@ -149,7 +148,8 @@ type Swarm struct {
 
 	Limits core.Options
 
-	Portable bool // another library may take the data back; only scenarios set it
+	// Portable stores the data in a form that another library can take back. Only scenarios set it.
+	Portable bool
 }
 
 // Draw returns the swarm of a seed.
@@ -234,8 +234,7 @@ func (w *Swarm) drawPace(r *Stream) {
 	w.SameJitter = r.Chance(0.2)
 }
 
-// drawLimits makes each limit tight in one seed out of three, so that every full window and queue
-// is met.
+// drawLimits makes each limit tight in one seed out of three, so that every window and queue fills up in some runs.
 func (w *Swarm) drawLimits(r *Stream) {
 	limit := func(tight, loose int) int {
 		n, narrow := r.Number(1, tight), r.Chance(0.33)
@@ -268,8 +267,8 @@ func (w *Swarm) drawLimits(r *Stream) {
 	}
 }
 
-// drawSnapshots has a stream of its own, so that other draws don't depend on it. All functions
-// below do the same.
+// drawSnapshots draws the snapshot parameters. Like the functions below, it has its own random stream, so that other
+// draws don't depend on it.
 func (w *Swarm) drawSnapshots(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	w.Snapshots = r.Chance(0.75)
@@ -308,7 +307,7 @@ func (w *Swarm) drawSnapshots(r *Stream) {
 	}
 }
 
-// drawRestores makes commands large enough for the chunks of a backup.
+// drawRestores draws the restore faults, and makes commands large enough for the chunks of a backup.
 func (w *Swarm) drawRestores(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	on, bad, room := r.Chance(0.67), r.Chance(0.5), r.Number(80, 400)
@@ -322,7 +321,7 @@ func (w *Swarm) drawRestores(r *Stream) {
 	}
 }
 
-// drawVisitors makes commands large enough for those of sessions.
+// drawVisitors draws the number of session clients, and makes commands large enough for session entries.
 func (w *Swarm) drawVisitors(r *Stream) {
 	if some, n := r.Chance(0.5), r.Number(1, 4); some {
 		w.Visitors = n

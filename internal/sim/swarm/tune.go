@@ -1,7 +1,7 @@
 package swarm
 
-// MostTuned is the factor by which a member's timeouts may exceed those of the swarm. They are
-// never shorter, because I34 goes by those of the swarm.
+// MostTuned is the largest factor by which Tune lengthens a member's timeouts. It never shortens the election or
+// suspicion timeout, because I34 is checked against the swarm's values.
 const MostTuned = 3
 
 func (w *Swarm) drawTuning(r *Stream) {

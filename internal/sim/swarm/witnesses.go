@@ -2,10 +2,10 @@ package swarm
 
 import "github.com/jraft-go/jraft/raft"
 
-// Witnesses is what a seed draws about witnesses. Their limit is Limits.CatchUpBytes.
+// Witnesses holds the parameters that a seed draws for witnesses. Limits.CatchUpBytes limits a witness's log.
 type Witnesses struct {
-	Machines uint    // those that begin as witnesses, as bits; 0: the seed has none
-	Aimed    float64 // probability that a change adds or replaces a witness, or a voter beside one
+	Machines uint    // bit mask of the machines that start as witnesses
+	Aimed    float64 // probability that a change replaces a witness or a full voter, or adds one
 	Mistaken float64 // probability that a machine is added, or started empty, as the wrong kind
 }
 
@@ -26,7 +26,7 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 	if later := r.Chance(0.3); !later || !m.Changes {
 		w.Members++
 	}
-	if m.Changes { // a spare of each kind, at least
+	if m.Changes { // keep at least one spare witness and one spare full member
 		m.Spares = max(min(m.Spares, maxMachines-w.Members), 3)
 		w.Witnesses.Machines |= 1 << (w.Members + m.Spares - 1)
 	}
@@ -48,7 +48,7 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 	}
 }
 
-// Kind returns the priority of a machine that has no preference: that of a witness, or none.
+// Kind returns the default priority of a machine: raft.Witness for a witness, and otherwise 0.
 func Kind(witness bool) int {
 	if witness {
 		return raft.Witness
