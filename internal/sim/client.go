@@ -23,7 +23,7 @@ type op struct {
 	// chunk is set if the operation carries a chunk of a backup.
 	chunk *chunk
 	// command is set if the operation belongs to a session.
-	visit *visit
+	command *sessionCommand
 	// err is why the operation failed.
 	err error
 
@@ -194,8 +194,8 @@ func (o *op) Refused(outcome raft.Outcome, err error) {
 func (o *op) Applied(at raft.LogID, value any, err error) {
 	c := o.m.c
 	switch {
-	case err == nil && o.visit != nil:
-		o.visit.answered(o, at, value)
+	case err == nil && o.command != nil:
+		o.command.answered(o, at, value)
 		o.settle(checkers.Acked)
 	case err == nil && o.chunk != nil:
 		o.chunk.applied(at, value)
@@ -254,8 +254,8 @@ func (o *op) settle(f checkers.Fate) {
 	if o.chunk != nil {
 		o.chunk.settled(f)
 	}
-	if o.visit != nil {
-		o.visit.settled(o)
+	if o.command != nil {
+		o.command.settled(o)
 	}
 }
 

@@ -290,7 +290,7 @@ func (c *Cluster) start() {
 	for _, cl := range c.clients {
 		cl.next(cl.draw.Wait(c.swarm.Election))
 	}
-	c.startVisitors()
+	c.startSessionClients()
 }
 
 // leader returns the member that leads in the highest term, nil if none does.

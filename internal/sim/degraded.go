@@ -52,7 +52,7 @@ func (c *Cluster) degraded() {
 	if d.Served < must && c.witnessAtLimit(healthy) {
 		must -= d.NoRoom
 	}
-	c.excuse(d.Served >= must)
+	c.endIfStateWithheld(d.Served >= must)
 	c.check(d.Served >= must, "I38 a healthy majority serves",
 		"%d of %d writes were acknowledged; the healthy majority is %v%s", d.Served, d.Asked,
 		indexes(healthy), c.summary())

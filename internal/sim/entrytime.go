@@ -47,7 +47,7 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	}
 }
 
-// checkTimeMoves checks that the timestamps of two writes to a healed group advance with real time.
+// checkTimeMoves checks that the timestamps of two writes to a healed group advance.
 func (c *Cluster) checkTimeMoves() {
 	if c.swarm.Limits.Foreign {
 		return // entries have no timestamps in such a group

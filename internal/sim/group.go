@@ -40,7 +40,7 @@ func (c *Cluster) loseVoter() {
 	c.putHelpersFirst(order)
 	for _, m := range order {
 		if c.history.Members().IsVoter(m.ID) && c.worksWithout(m) {
-			m.vanish()
+			m.stopForGood()
 			c.report.Membership.Lost++
 			return
 		}
@@ -48,7 +48,7 @@ func (c *Cluster) loseVoter() {
 }
 
 // stopForGood stops the member, and marks it as gone.
-func (m *member) vanish() {
+func (m *member) stopForGood() {
 	m.switchOff()
 	m.gone = true
 	m.note("is gone")
@@ -77,7 +77,7 @@ func (c *Cluster) repairMembership() time.Duration {
 	c.retryChange(deadline, c.repairs)
 	draw := swarm.NewStream(c.Seed, 7003)
 	which, who := draw.Unit(), draw.Unit()
-	goal := c.oneMore(&c.leader().Status.Configuration, which, who)
+	goal := c.oneMoreChange(&c.leader().Status.Configuration, which, who)
 	c.retryChange(c.now+c.convergenceBound()+20*c.swarm.Election,
 		func(*raft.Configuration) []message.Edit {
 			return goal
@@ -136,7 +136,7 @@ func (c *Cluster) repairs(conf *raft.Configuration) (edits []message.Edit) {
 }
 
 // oneMoreChange returns a final change of the voters, which adds, removes or replaces a machine.
-func (c *Cluster) oneMore(conf *raft.Configuration, which, who float64) (edits []message.Edit) {
+func (c *Cluster) oneMoreChange(conf *raft.Configuration, which, who float64) (edits []message.Edit) {
 	var outside []raft.Peer
 	for i, p := range c.peers() {
 		if _, member := conf.Peer(p.ID); !member && !c.members[i].gone {

@@ -168,7 +168,7 @@ func (c *Cluster) roundTime() time.Duration {
 // await runs until cond holds.
 func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 	ok := c.runWhile(func() bool { return !cond() }, deadline)
-	c.excuse(ok)
+	c.endIfStateWithheld(ok)
 	c.check(ok, "I33 convergence", "not within %v of healing: %s%s", deadline, what, c.summary())
 }
 
@@ -178,7 +178,7 @@ var errStateWithheld = errors.New("no member can save the state that a voter nee
 // endIfStateWithheld ends the run, unless ok, if a restore has deadlocked a group whose state machines persist their
 // own state. Nobody can save the state that a voter needs until the restore ends, and the restore can't end without
 // that voter.
-func (c *Cluster) excuse(ok bool) {
+func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
 	if ok || l == nil {
 		return
@@ -208,7 +208,7 @@ func (c *Cluster) retryUntilAcked(what string, deadline time.Duration, try func(
 				return
 			}
 		}
-		c.excuse(c.now < deadline)
+		c.endIfStateWithheld(c.now < deadline)
 		c.check(c.now < deadline, "I33 convergence", "not within %v of healing: %s%s", deadline, what,
 			c.summary())
 		c.runUntil(min(deadline, c.now+c.swarm.Election/4))

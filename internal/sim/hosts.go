@@ -46,9 +46,9 @@ func (c *Cluster) hosts() {
 		s.compares(g)
 	}
 	if s.draw.Chance(0.4) { // make the outage hit a group that defers its heartbeats
-		s.trickles(g, 10)
+		s.checkSparseWrites(g, 10)
 	}
-	s.suffer(outages[s.draw.Pick(len(outages))], g)
+	s.injectOutage(outages[s.draw.Pick(len(outages))], g)
 	s.end(c.Finish)
 	c.now += before
 }
@@ -155,7 +155,7 @@ func (s *site) end(finish func(*Cluster)) {
 		s.serves(g)
 	}
 	for _, g := range s.groups {
-		s.await("I21 one outcome", notice, []*Cluster{g}, unanswered)
+		s.await("I21 one outcome", noticeTimeouts, []*Cluster{g}, unanswered)
 		g.await("all members agree and nothing is pending", g.allAgree, s.now+g.convergenceBound())
 		if g.checkEnd(); finish != nil {
 			finish(g)

@@ -25,7 +25,7 @@ const (
 )
 
 // noticeTimeouts is how many election timeouts a member may take to notice an event on another host.
-const notice = 12
+const noticeTimeouts = 12
 
 // noteAlone updates heardAt for a member that is a quorum by itself, and so needs no messages.
 func (m *member) noteAlone() {
@@ -104,16 +104,16 @@ func (m *member) followsLeader() bool {
 func (s *site) watchSleepers() {
 	for _, h := range s.hosts {
 		for _, m := range h.members {
-			if m.c.serving && m.rests() {
+			if m.c.serving && m.defersRound() {
 				s.count("rest amid faults")
 			}
-			if m.checkLease(); !m.misled() {
+			if m.checkLease(); !m.followsStaleLeader() {
 				m.misledFor = 0
 				continue
 			}
 			m.misledFor++
-			m.c.check(m.misledFor <= notice, noFalseSleep, "m%d of %s has slept for %d election "+
-				"timeouts on a leader that does not lead%s", m.Index, m.label, notice, m.c.summary())
+			m.c.check(m.misledFor <= noticeTimeouts, noFalseSleep, "m%d of %s has slept for %d election "+
+				"timeouts on a leader that does not lead%s", m.Index, m.label, noticeTimeouts, m.c.summary())
 		}
 	}
 	s.first().after(s.election, s.watchSleepers)
@@ -121,14 +121,14 @@ func (s *site) watchSleepers() {
 
 // followsStaleLeader reports whether a running member is idle although its leader, which may be the member itself,
 // has stopped or been replaced.
-func (m *member) misled() bool {
+func (m *member) followsStaleLeader() bool {
 	return m.up() && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
 }
 
 // idle reports whether no timer of the member would soon look for a leader or a quorum.
 func (m *member) idle() bool {
 	return m.Status.Asleep || m.Status.LeaderLive ||
-		m.machine.Deadline()-m.clock() > notice*m.c.swarm.Election
+		m.machine.Deadline()-m.clock() > noticeTimeouts*m.c.swarm.Election
 }
 
 // works reports whether a member of a healed site runs, and is not hit by an outage.
@@ -165,7 +165,7 @@ func (s *site) await(
 			return
 		}
 		if g := groups[at]; s.now >= deadline {
-			g.excuse(false)
+			g.endIfStateWithheld(false)
 			g.check(false, invariant, "%s after %v: %s%s", g.swarm.Limits.Group, limit, wrong(g),
 				g.summary())
 		}
@@ -179,8 +179,8 @@ func (s *site) settle() {
 }
 
 func (s *site) awaitSleep(groups []*Cluster) {
-	s.await(catchesUp, 3*notice, groups, s.lags)
-	s.await(fallsSilent, 3*notice, groups, func(g *Cluster) string {
+	s.await(catchesUp, 3*noticeTimeouts, groups, s.lags)
+	s.await(fallsSilent, 3*noticeTimeouts, groups, func(g *Cluster) string {
 		return cmp.Or(s.lags(g), s.staysAwake(g))
 	})
 }
@@ -239,7 +239,7 @@ func (s *site) staysAwake(g *Cluster) string {
 // that an outage has hit, and say correctly whether the group can commit.
 func (s *site) checkVerdicts() {
 	able := s.able()
-	s.await(sleepingVerdict, notice, s.groups, func(g *Cluster) string {
+	s.await(sleepingVerdict, noticeTimeouts, s.groups, func(g *Cluster) string {
 		for _, judge := range s.working(g) {
 			v := judge.verdict()
 			if slices.Contains(able, g) && misjudges(judge, &v) || v.CanCommit && !s.stores(g) {
@@ -269,7 +269,7 @@ func (s *site) stores(g *Cluster) bool {
 
 // serves demands that working members of the group acknowledge a write, and serve a read.
 func (s *site) serves(g *Cluster) {
-	working, deadline := s.working(g), s.now+3*notice*s.election
+	working, deadline := s.working(g), s.now+3*noticeTimeouts*s.election
 	calls := []func(*member) *op{
 		g.writeOne, func(m *member) *op { return g.readIn(g.drawMode(s.draw), nil, m, 0) },
 	}
@@ -289,7 +289,7 @@ func (s *site) compares(g *Cluster) {
 	m := working[s.draw.Pick(len(working))]
 	m.levels.Verifying.After = after
 	m.arrived()
-	s.await(catchesUp, 3*notice, []*Cluster{g}, func(*Cluster) string {
+	s.await(catchesUp, 3*noticeTimeouts, []*Cluster{g}, func(*Cluster) string {
 		if g.history.Members().Verification.Index <= after {
 			return fmt.Sprintf("m%d waits for a comparison of the states", m.Index)
 		}

@@ -143,7 +143,7 @@ var (
 
 // injectOutage lets an outage hit a member of the group, usually its leader. The groups that can work without the
 // member must do so, and must take it back afterwards.
-func (s *site) suffer(o outage, g *Cluster) {
+func (s *site) injectOutage(o outage, g *Cluster) {
 	m, group := g.leader(), g.group()
 	if u := s.draw.Unit(); s.draw.Chance(0.3) {
 		m = group[swarm.Scale(u, len(group))]

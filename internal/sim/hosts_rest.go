@@ -28,7 +28,7 @@ func (s *site) trickle(g *Cluster) {
 }
 
 // defersRound reports whether a member is an awake leader with no heartbeat round due within an election timeout.
-func (m *member) rests() bool {
+func (m *member) defersRound() bool {
 	return m.machine != nil && m.Status.Role == core.Leader && !m.Status.Asleep &&
 		m.machine.Deadline()-m.clock() > m.host.s.election
 }
@@ -42,7 +42,7 @@ type application struct {
 
 // checkSparseWrites writes single commands to a group without faults, and checks I99 meanwhile. Afterwards the leader
 // is usually deferring its heartbeat rounds.
-func (s *site) trickles(g *Cluster, writes int) {
+func (s *site) checkSparseWrites(g *Cluster, writes int) {
 	var applied []application
 	for range writes {
 		l := g.leader()

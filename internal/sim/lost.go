@@ -77,7 +77,7 @@ func (c *Cluster) emptyRemoved() {
 		case c.survivesLossOf(m):
 			m.loseDisk(raft.Configuration{}, &episode{})
 		case c.worksWithout(m):
-			m.vanish()
+			m.stopForGood()
 		}
 	}
 }

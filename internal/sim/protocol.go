@@ -36,12 +36,12 @@ func (m *member) receive(data []byte) {
 		m.hostile.remember(&msg)
 	}
 	if err == nil {
-		m.hear(msg)
+		m.deliver(msg)
 	}
 }
 
 // deliver passes a decoded message to the core.
-func (m *member) hear(msg raft.Message) {
+func (m *member) deliver(msg raft.Message) {
 	if !m.up() || !m.c.reaches(m, &msg) {
 		return
 	}
@@ -97,7 +97,7 @@ func (m *member) wire() Wire {
 			}
 		},
 		Deliver: func(msg raft.Message) {
-			m.after(0, func() { m.hear(msg) })
+			m.after(0, func() { m.deliver(msg) })
 		},
 	}
 }

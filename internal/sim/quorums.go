@@ -22,7 +22,7 @@ func (c *Cluster) areQuorum(left func(*member) bool) bool {
 	lacking := func(k *raft.Configuration) bool { return !c.isQuorum(k, left) }
 	return !(h.Members().Founded() && lacking(h.Members())) &&
 		!h.Excuse(checkers.UnfinishedChange, slices.ContainsFunc(c.upcoming(), lacking)) &&
-		!h.Excuse(checkers.StrictMembers, c.strict() && slices.ContainsFunc(c.held(), lacking))
+		!h.Excuse(checkers.StrictMembers, c.strict() && slices.ContainsFunc(c.configurationsInUse(), lacking))
 }
 
 func (c *Cluster) strict() bool { return c.swarm.Limits.StrictMembership }
@@ -66,7 +66,7 @@ func (c *Cluster) upcoming() (list []*raft.Configuration) {
 }
 
 // configurationsInUse returns the configurations that the members use, or would use after a restart.
-func (c *Cluster) held() (list []*raft.Configuration) {
+func (c *Cluster) configurationsInUse() (list []*raft.Configuration) {
 	for _, m := range c.members {
 		list = append(list, m.Configuration(), m.OnDisk())
 	}
@@ -97,7 +97,7 @@ func (c *Cluster) retire() {
 			return member
 		}
 		if !m.gone && c.history.WasMember(m.ID) && !slices.ContainsFunc(wanted, lists) {
-			m.vanish()
+			m.stopForGood()
 			c.report.Membership.Retired++
 		}
 	}

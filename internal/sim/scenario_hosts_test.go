@@ -93,7 +93,7 @@ func TestScenarioHostsLoseTheOfferToSleep(t *testing.T) {
 			return ok && b.Support.Sleep && lost <= 4
 		}
 		g.writeOne(g.leader())
-		s.elapse(notice * s.election)
+		s.elapse(noticeTimeouts * s.election)
 		require.Positive(t, lost)
 		for _, m := range g.members {
 			g.check(m.Status.Asleep, fallsSilent, "m%d is awake", m.Index)
@@ -119,7 +119,7 @@ func TestScenarioHostsLoseAProbe(t *testing.T) {
 		g.writeOne(l)
 		s.elapse(30 * s.election) // the log is no longer kept for it
 		l.snapshots.Request()
-		s.elapse(notice * s.election)
+		s.elapse(noticeTimeouts * s.election)
 		require.Positive(t, lost)
 	})
 }
@@ -222,7 +222,7 @@ func TestScenarioHostsWakeTheOnlyElectable(t *testing.T) {
 		g.cutFor(never, []int{l.Index}, []int{ahead.Index})
 		s.out = []*member{l}
 		s.await(catchesUp, 5, s.groups, s.lags)
-		s.elapse(2 * notice * s.election) // the old leader must notice, too
+		s.elapse(2 * noticeTimeouts * s.election) // the old leader must notice, too
 		g.firing = false
 	})
 	for _, o := range []outage{powerLoss, silentStop} {
@@ -297,7 +297,7 @@ func TestScenarioHostsCreateAMemberAgain(t *testing.T) {
 		_, m, _ := roles(s.first())
 		m.remove(70 * s.election)
 		s.elapse(70 * s.election)
-		s.await(catchesUp, notice, s.groups, s.lags)
+		s.await(catchesUp, noticeTimeouts, s.groups, s.lags)
 	})
 }
 
@@ -408,7 +408,7 @@ func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
 		s.elapse(3 * s.election)
 		require.Same(t, l, s.first().leader())
 		s.repair()
-		s.await(catchesUp, notice, s.groups, s.lags)
+		s.await(catchesUp, noticeTimeouts, s.groups, s.lags)
 	})
 }
 
@@ -427,7 +427,7 @@ func TestScenarioHostsIgnoreAnOldHeartbeat(t *testing.T) {
 		s.elapse(3 * s.election)
 		blocked := *old.Body.(*message.Heartbeat)
 		blocked.Round, blocked.Blocked, old.Body = blocked.Round-1, true, &blocked
-		m.hear(old)
+		m.deliver(old)
 		n := s.traffic(5)
 		m.c.check(n == 1, fallsSilent, "%d messages follow, not just the reply", n)
 	})

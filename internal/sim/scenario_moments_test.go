@@ -104,7 +104,7 @@ func TestScenarioSessionsInBatches(t *testing.T) {
 	w.ThinkTime, w.ApplyTime = w.Heartbeat, w.Election
 	playIn(t, w, func(c *Cluster) {
 		c.serving = true
-		c.startVisitors()
+		c.startSessionClients()
 		c.elapse(400 * c.swarm.Election)
 		c.check(c.report.Sessions.Repeated > 0 && c.report.Sessions.NoResult > 0, "I35 not vacuous",
 			"sessions: %+v", c.report.Sessions)

@@ -104,7 +104,7 @@ func (c *Cluster) loseMajority(apart bool) (lost, again int) {
 	}
 	on := longest(left)
 	for _, m := range c.but(slices.Concat(left, []*member{spare})...) {
-		m.vanish()
+		m.stopForGood()
 	}
 	c.mend()
 	if !apart {

@@ -16,11 +16,11 @@ func playResting(t *testing.T, script func(s *site, g *Cluster)) {
 	t.Helper()
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		g := s.first()
-		s.trickles(g, 6)
+		s.checkSparseWrites(g, 6)
 		for l, n := g.leader(), 0; l.machine.Deadline()-l.clock() < 2*s.election; n++ {
 			g.check(n < 40, restIsCheap, "the leader never rests")
 			g.writeOne(l)
-			if s.elapse(s.election / 4); n%4 == 0 && !l.rests() {
+			if s.elapse(s.election / 4); n%4 == 0 && !l.defersRound() {
 				s.elapse(s.election / 2)
 			}
 		}
@@ -42,7 +42,7 @@ func TestScenarioHostsRestBetweenWrites(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		const writes = 30
 		terms, rounds, others := s.terms(), 0, 0
-		s.trickles(g, writes)
+		s.checkSparseWrites(g, writes)
 		s.loses = func(msg *raft.Message) bool {
 			switch b := msg.Body.(type) {
 			case *message.Heartbeat:

@@ -25,7 +25,7 @@ func TestScenarioHostsMakeRoom(t *testing.T) {
 			h.volume.SetSpace(0)
 			h.volume.Reclaim()
 		}
-		s.elapse(notice * s.election)
+		s.elapse(noticeTimeouts * s.election)
 		for _, m := range busy.members {
 			busy.check(m.Status.First > filled, storage.Bounded,
 				"m%d keeps the entries from %d to %d on a full disk", m.Index, m.Status.First,

@@ -144,7 +144,7 @@ func (c *Cluster) fillWitness(x cast) {
 func TestScenarioWitnessAtItsLimit(t *testing.T) {
 	playIn(t, limited(2), func(c *Cluster) {
 		x := c.cast()
-		x.others[0].vanish()
+		x.others[0].stopForGood()
 		c.fillWitness(x)
 		c.answers(x.leader, swap(x.others[0], x.spareFull), nil)
 		c.awaitService()
@@ -402,7 +402,7 @@ func TestScenarioWitnessAfterARecovery(t *testing.T) {
 		x := c.cast()
 		c.writeAndCompact(x.leader)
 		for _, m := range x.others {
-			m.vanish()
+			m.stopForGood()
 		}
 		c.elapse(5 * c.swarm.Election)
 		for _, on := range []*member{x.leader, x.witness} {

@@ -16,7 +16,7 @@ import (
 
 // sessionClient is a client that uses sessions. It retries a command on any member until it knows the outcome, and
 // has up to three commands in flight. It uses the production code for numbering and retries.
-type visitor struct {
+type sessionClient struct {
 	c       *Cluster
 	index   int
 	draw    *swarm.Stream
@@ -26,8 +26,8 @@ type visitor struct {
 }
 
 // sessionCommand is one command of a sessionClient, or the beginning or end of a session.
-type visit struct {
-	v       *visitor
+type sessionCommand struct {
+	v       *sessionClient
 	entry   message.Session
 	serial  uint64
 	tries   decide.Attempts
@@ -35,22 +35,22 @@ type visit struct {
 	over    bool
 }
 
-func (c *Cluster) startVisitors() {
+func (c *Cluster) startSessionClients() {
 	for i := range c.swarm.Visitors {
-		v := &visitor{c: c, index: i, draw: swarm.NewStream(c.Seed, 8000+uint64(i))}
+		v := &sessionClient{c: c, index: i, draw: swarm.NewStream(c.Seed, 8000+uint64(i))}
 		v.begin()
 	}
 }
 
 // begin begins a session, with an id that no attempt had before.
-func (v *visitor) begin() {
+func (v *sessionClient) begin() {
 	v.begun++
 	v.id, v.numbers = raft.SessionID(fmt.Sprintf("%08d%08d", v.index, v.begun)), decide.Numbers{}
-	v.send(&visit{v: v, entry: message.Session{Op: message.SessionBegin, ID: v.id}})
+	v.send(&sessionCommand{v: v, entry: message.Session{Op: message.SessionBegin, ID: v.id}})
 }
 
 // next sends another command of the present session after a while.
-func (v *visitor) next() {
+func (v *sessionClient) next() {
 	id := v.id
 	v.c.after(v.draw.Wait(v.c.swarm.ThinkTime), func() {
 		number, answered, ok := v.numbers.Next()
@@ -58,7 +58,7 @@ func (v *visitor) next() {
 			return
 		}
 		s := uint64(v.index+1)<<40 | uint64(v.begun)<<20 | number
-		v.send(&visit{v: v, serial: s, tries: decide.Attempts{All: true}, entry: message.Session{
+		v.send(&sessionCommand{v: v, serial: s, tries: decide.Attempts{All: true}, entry: message.Session{
 			Op: message.SessionCommand, ID: id, Number: number, Answered: answered,
 			Command: v.c.command(s, checkers.SessionKey, 0),
 		}})
@@ -66,7 +66,7 @@ func (v *visitor) next() {
 }
 
 // send proposes the entry at some member, which may be down, and waits for a limited time.
-func (v *visitor) send(x *visit) {
+func (v *sessionClient) send(x *sessionCommand) {
 	c := v.c
 	m, patience := c.members[v.draw.Pick(len(c.members))], v.draw.Wait(c.swarm.Election)
 	if !c.serving || x.over {
@@ -77,7 +77,7 @@ func (v *visitor) send(x *visit) {
 		return
 	}
 	o := c.newOp(nil, m, 0, true)
-	o.Chunk, o.visit, x.attempt = true, x, o
+	o.Chunk, o.command, x.attempt = true, x, o
 	data := x.entry.Append(nil)
 	o.Bytes = len(data)
 	c.after(patience, func() { x.failed(o, raft.Unknown, errImpatient) })
@@ -85,7 +85,7 @@ func (v *visitor) send(x *visit) {
 }
 
 // answered passes an answer to the checkers, even if the client no longer waits for it.
-func (x *visit) answered(o *op, at raft.LogID, value any) {
+func (x *sessionCommand) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)
 	if c.report.Sessions.Answered++; at != o.At {
@@ -94,7 +94,7 @@ func (x *visit) answered(o *op, at raft.LogID, value any) {
 }
 
 // settled handles the outcome of an attempt, even if the client no longer waits for it.
-func (x *visit) settled(o *op) {
+func (x *sessionCommand) settled(o *op) {
 	switch {
 	case errors.Is(o.err, raft.ErrSessionExpired):
 		x.v.c.history.SessionExpired(&o.Op, !x.over)
@@ -114,7 +114,7 @@ func (x *visit) settled(o *op) {
 }
 
 // succeeded continues the session, and occasionally ends it.
-func (x *visit) succeeded() {
+func (x *sessionCommand) succeeded() {
 	if x.over {
 		return
 	}
@@ -126,7 +126,7 @@ func (x *visit) succeeded() {
 		v.next()
 		v.next()
 	case x.entry.ID == v.id && v.draw.Chance(0.02):
-		v.send(&visit{v: v, entry: message.Session{Op: message.SessionEnd, ID: v.id}})
+		v.send(&sessionCommand{v: v, entry: message.Session{Op: message.SessionEnd, ID: v.id}})
 		v.begin()
 	default:
 		v.next()
@@ -134,7 +134,7 @@ func (x *visit) succeeded() {
 }
 
 // failed retries the command, unless its session has expired or the client gives up.
-func (x *visit) failed(o *op, outcome raft.Outcome, cause error) {
+func (x *sessionCommand) failed(o *op, outcome raft.Outcome, cause error) {
 	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd { // a failed end is not retried, because the session will expire
 		return
 	}
@@ -162,7 +162,7 @@ func (x *visit) failed(o *op, outcome raft.Outcome, cause error) {
 	})
 }
 
-func (x *visit) end() {
+func (x *sessionCommand) end() {
 	x.over = true
 	if x.entry.Op == message.SessionCommand && x.entry.ID == x.v.id {
 		x.v.numbers.Answered(x.entry.Number)

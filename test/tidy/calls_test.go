@@ -17,7 +17,7 @@ var mayPanic = allowance{
 	"test/internal/history/program.go:state.Apply":    "a history asks for it",
 	"admin/cluster.go:clusterHandler.relay":           "how net/http is told to break a connection",
 	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
-	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",
+	"internal/sim/heal.go:Cluster.endIfStateWithheld": "ends a simulated run; recovered by it",
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 

@@ -49,7 +49,7 @@ func Overlap(a, b *raft.Configuration) bool {
 	var all []raft.Incarnation
 	for _, c := range [...]*raft.Configuration{a, b} {
 		for _, p := range c.Members() {
-			who := as(a, b, c, p.ID)
+			who := incarnationIn(a, b, c, p.ID)
 			if who.Number != 0 && !slices.Contains(all, who) {
 				all = append(all, who)
 			}
@@ -58,7 +58,7 @@ func Overlap(a, b *raft.Configuration) bool {
 	for set := range uint(1) << len(all) {
 		side := func(c *raft.Configuration, side uint) func(raft.PeerID) bool {
 			return func(id raft.PeerID) bool {
-				at := slices.Index(all, as(a, b, c, id))
+				at := slices.Index(all, incarnationIn(a, b, c, id))
 				return at >= 0 && set>>at&1 == side
 			}
 		}
@@ -71,7 +71,7 @@ func Overlap(a, b *raft.Configuration) bool {
 
 // incarnationIn returns the incarnation that c, which is a or b, records for a member. A configuration from before
 // the first leader records none, so the other configuration's is used.
-func as(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
+func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
 		return raft.Incarnation{ID: id, Number: 1}

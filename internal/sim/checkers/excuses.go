@@ -7,7 +7,7 @@ type Excuse uint8
 
 // The excuses, in the order of the known limits. Each comment names the affected invariants, and what is relaxed.
 const (
-	LostMajority       Excuse = iota // I20, I25: writes may be lost in a forced recovery; see reset.go
+	LostMajority       Excuse = iota // I20, I25: a majority loses its data only in a forced recovery; see reset.go
 	EarlyLoss                        // no voter fails for good before all initial voters know the group
 	SecondFounding                   // a majority of the initial voters is never empty at once
 	SecondLife                       // removed members' data is erased after a downgrade
@@ -16,7 +16,7 @@ const (
 	NobodyMayLead                    // I33, I38, I92: one of the healthy voters must be electable
 	WitnessAtLimit                   // I38: a degraded group may refuse commands
 	UnfinishedChange                 // I33, I38: the healthy members must be a quorum of the new voters too
-	StrictMembers                    // I33, I38: the healthy members must be a quorum of outdated voters too
+	StrictMembers                    // I33, I38: outdated voters need a quorum too, and removed machines keep running
 	StateWithheld                    // I33, I38, I92: the run ends early
 	BelievedStranger                 // I39: the hostile machine spares the members that would believe it
 	HostileLearner                   // I34, I38, I39: elections may happen, and fewer writes succeed at once

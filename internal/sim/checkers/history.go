@@ -122,9 +122,9 @@ type History struct {
 	chains    map[raft.LogID]uint64
 	committed []commitment // committed[i] is the entry at index i+1
 	// floor holds, for each key, the index of the oldest write that a new read may return.
-	floor    []raft.Index
-	restores restores
-	visits   visits
+	floor           []raft.Index
+	restores        restores
+	sessionCommands sessionCommands
 	// reset is the last forced recovery, or nil.
 	reset *reset
 }
@@ -135,9 +135,9 @@ func New(members []*Member, limits core.Options, valueBytes, keys int) *History 
 	return &History{
 		members: members, limits: limits, valueBytes: valueBytes,
 		leaders: map[raft.Term]*leadership{}, chains: map[raft.LogID]uint64{},
-		restores: restores{known: map[uint64]*State{}, refused: map[uint64]bool{}},
-		visits:   visits{effect: map[uint64]raft.Index{}, refused: map[uint64]bool{}},
-		floor:    make([]raft.Index, keys),
+		restores:        restores{known: map[uint64]*State{}, refused: map[uint64]bool{}},
+		sessionCommands: sessionCommands{effect: map[uint64]raft.Index{}, refused: map[uint64]bool{}},
+		floor:           make([]raft.Index, keys),
 	}
 }
 
@@ -258,7 +258,7 @@ func (h *History) Observe(
 	h.stateOrder(s)
 	h.bounds(s)
 	h.refusedForAReason(s)
-	h.claims(s)
+	h.statusIsTrue(s)
 	h.witnesses(s)
 	m.proposed, m.ShortOfRoom = 0, false
 }
@@ -343,6 +343,6 @@ func (h *History) extend(m *Member, by raft.Term) {
 		h.staged(h.Commit(), x.chunkHead)
 	}
 	if x.session != nil {
-		h.visited(&h.committed[h.Commit()-1], h.Commit())
+		h.commitSessionEntry(&h.committed[h.Commit()-1], h.Commit())
 	}
 }

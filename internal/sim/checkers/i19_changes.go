@@ -37,7 +37,7 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 	}
 	for _, r := range waiting {
 		r.appended = true
-		h.once(s, r, before)
+		h.checkIfIndex(s, r, before)
 	}
 	h.madeOnce(s, waiting, next)
 	h.Check(len(all) > 0, "I19 changes are requested",
@@ -122,7 +122,7 @@ func (h *History) wanted(c *raft.Configuration) bool {
 // checkIfIndex checks a change that names the configuration to be changed: the membership must not have changed
 // since. Copies that new leaders append don't count. A change that was later reverted does count, because its callers
 // were told that it took effect.
-func (h *History) once(s *step, r *Request, before *raft.Configuration) {
+func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
 	}
@@ -218,7 +218,7 @@ func (h *History) handsOver(s *step) {
 		to, last := h.member(msg.To), s.m.Current.Last()
 		h.Check(to != nil && s.m.Configuration().IsVoter(msg.To), name,
 			"m%d transfers leadership to %s, which has no vote", s.m.Index, msg.To)
-		h.Check(slices.ContainsFunc(h.lives(msg.To), func(to *Member) bool {
+		h.Check(slices.ContainsFunc(h.withFormerDisks(msg.To), func(to *Member) bool {
 			return to.Durable.Hard.Term > msg.Term || h.durableChain(to, last) == s.m.Current.chain(last)
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)

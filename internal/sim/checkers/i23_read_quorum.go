@@ -33,10 +33,10 @@ func (h *History) readQuorum(s *step) {
 			l.rounds.sent = max(l.rounds.sent, b.Round)
 		case *message.ReadIndex:
 			if !b.Lease {
-				l.rounds.noteQuestion(s.m, b.ID)
+				l.rounds.noteRequest(s.m, b.ID)
 			}
 		case *message.ReadIndexReply:
-			if q, asked := l.rounds.questions[questionID{msg.To, b.ID}]; asked && !b.Refused {
+			if q, asked := l.rounds.requests[readRequestID{msg.To, b.ID}]; asked && !b.Refused {
 				h.confirmed(s, &l.rounds, q)
 			}
 		}
@@ -45,9 +45,9 @@ func (h *History) readQuorum(s *step) {
 
 // rounds records a leader's heartbeat rounds, and the replies and read index requests of its followers.
 type rounds struct {
-	sent      uint64 // the newest round sent
-	answers   []roundAnswer
-	questions map[questionID]question // never ranged over
+	sent     uint64 // the newest round sent
+	answers  []roundAnswer
+	requests map[readRequestID]readRequest // never ranged over
 }
 
 // roundAnswer is the newest round that one incarnation of a follower has answered.
@@ -56,13 +56,13 @@ type roundAnswer struct {
 	round uint64
 }
 
-type questionID struct {
+type readRequestID struct {
 	from raft.PeerID
 	id   uint64
 }
 
 // readRequest records the state when a follower first sent a read index request.
-type question struct {
+type readRequest struct {
 	from  raft.Incarnation
 	last  raft.Index // the follower's last index
 	after uint64     // the leader's newest round
@@ -76,19 +76,19 @@ func (r *rounds) noteAnswer(from raft.Incarnation, round uint64) {
 	}
 }
 
-func (r *rounds) noteQuestion(m *Member, id uint64) {
-	if r.questions == nil {
-		r.questions = map[questionID]question{}
+func (r *rounds) noteRequest(m *Member, id uint64) {
+	if r.requests == nil {
+		r.requests = map[readRequestID]readRequest{}
 	}
-	if _, repeated := r.questions[questionID{m.ID, id}]; !repeated {
+	if _, repeated := r.requests[readRequestID{m.ID, id}]; !repeated {
 		from := raft.Incarnation{ID: m.ID, Number: m.Current.Hard.Incarnation}
-		r.questions[questionID{m.ID, id}] = question{from, m.Current.Last(), r.sent}
+		r.requests[readRequestID{m.ID, id}] = readRequest{from, m.Current.Last(), r.sent}
 	}
 }
 
 // confirmed checks that a quorum confirmed the reply to a read index request, in the configuration before or after
 // the step.
-func (h *History) confirmed(s *step, r *rounds, q question) {
+func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	quorum := func(c *raft.Configuration, withAsker bool) bool {
 		return Quorum(c, func(id raft.PeerID) bool {
 			listed := func(n raft.Incarnation) bool { // a move may have changed the incarnation since

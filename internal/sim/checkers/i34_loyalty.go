@@ -20,7 +20,7 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // the heartbeat lacks the life ID, so the member may refuse it
+	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // it lacks the life ID
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
 	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:

@@ -116,7 +116,7 @@ func (h *History) staged(i raft.Index, head string) {
 			h.Check(i > r.takenAt[c.ID], "I36 restored whole",
 				"restore %d takes effect at %d, and its state has seen index %d", c.ID, i, r.takenAt[c.ID])
 			r.list, r.done = append(r.list, &Restored{i, c.ID, s.clone()}), c.ID
-			h.visits.now = s.sessions.clone()
+			h.sessionCommands.now = s.sessions.clone()
 		}
 	}
 }

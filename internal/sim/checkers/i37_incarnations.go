@@ -75,7 +75,7 @@ func Same(now, earlier uint64) bool {
 }
 
 // withFormerDisks returns a member's record for its current data directory, and for each former one.
-func (h *History) lives(id raft.PeerID) []*Member {
+func (h *History) withFormerDisks(id raft.PeerID) []*Member {
 	m := h.member(id)
 	if m == nil {
 		return nil
@@ -85,7 +85,7 @@ func (h *History) lives(id raft.PeerID) []*Member {
 
 // counts reports whether has is true for the incarnation of a member that c records.
 func (h *History) counts(c *raft.Configuration, id raft.PeerID, has func(*Member) bool) bool {
-	return slices.ContainsFunc(h.lives(id), func(m *Member) bool {
+	return slices.ContainsFunc(h.withFormerDisks(id), func(m *Member) bool {
 		return (len(c.Incarnations) == 0 || Same(m.Durable.Hard.Incarnation, Listed(c, id))) && has(m)
 	})
 }

@@ -11,7 +11,7 @@ import (
 //
 // The checker knows which machines are hostile, which directories have lost entries, and which
 // machines were ever outside a committed configuration.
-func (h *History) claims(s *step) {
+func (h *History) statusIsTrue(s *step) {
 	const name = "I40 status tells the truth"
 	for i := range s.after.Peers {
 		p := &s.after.Peers[i]
@@ -35,9 +35,9 @@ func (h *History) forgets(m *Member) {
 	h.forgetful = append(h.forgetful, raft.Incarnation{ID: m.ID, Number: m.Durable.Hard.Incarnation})
 }
 
-func (h *History) forgot(id raft.PeerID, directory uint64) bool {
+func (h *History) forgot(id raft.PeerID, incarnation uint64) bool {
 	return slices.ContainsFunc(h.forgetful, func(n raft.Incarnation) bool {
-		return n.ID == id && Same(directory, n.Number)
+		return n.ID == id && Same(incarnation, n.Number)
 	})
 }
 

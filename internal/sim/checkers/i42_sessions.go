@@ -106,7 +106,7 @@ func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 }
 
 // sessionCommands tracks the commands that clients sent in sessions, by serial.
-type visits struct {
+type sessionCommands struct {
 	// now is the session table at the commit index.
 	now sessions
 	// effect holds the index at which each command last took effect.
@@ -116,8 +116,8 @@ type visits struct {
 }
 
 // commitSessionEntry records that a session entry was committed.
-func (h *History) visited(x *commitment, i raft.Index) {
-	v := &h.visits
+func (h *History) commitSessionEntry(x *commitment, i raft.Index) {
+	v := &h.sessionCommands
 	x.inSession = v.now.find(x.session.ID) >= 0
 	if x.effect = v.now.take(x.session, i); x.effect != i {
 		return
@@ -176,8 +176,8 @@ func (h *History) SessionExpired(o *Op, waits bool) {
 // SessionGivenUp checks and records the final outcome that a command's client is told.
 func (h *History) SessionGivenUp(serial uint64, o raft.Outcome) {
 	if o == raft.NotAppended {
-		h.Check(h.visits.effect[serial] == 0, sessionsOnce,
-			"command %d is reported as not appended, and took effect at %d", serial, h.visits.effect[serial])
-		h.visits.refused[serial] = true
+		h.Check(h.sessionCommands.effect[serial] == 0, sessionsOnce,
+			"command %d is reported as not appended, and took effect at %d", serial, h.sessionCommands.effect[serial])
+		h.sessionCommands.refused[serial] = true
 	}
 }

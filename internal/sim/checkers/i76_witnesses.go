@@ -58,8 +58,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 
 // keptData reports whether a voter has the incarnation that k records, and every entry that it acknowledged.
 func (h *History) keptData(k *raft.Configuration, m *Member) bool {
-	directory := m.Durable.Hard.Incarnation
-	return directory != 0 && Same(directory, Listed(k, m.ID)) && !h.forgot(m.ID, directory)
+	incarnation := m.Durable.Hard.Incarnation
+	return incarnation != 0 && Same(incarnation, Listed(k, m.ID)) && !h.forgot(m.ID, incarnation)
 }
 
 // stores reports whether a member's disk has the committed entries up to i, which is not 0.
@@ -75,7 +75,7 @@ func (h *History) kindsAreTrue(s *step) {
 		return
 	}
 	for _, n := range k.Incarnations {
-		for _, m := range h.lives(n.ID) {
+		for _, m := range h.withFormerDisks(n.ID) {
 			h.Check(!Same(m.Durable.Hard.Incarnation, n.Number) || m.Witness == k.IsWitness(n.ID), NoState,
 				"m%d gives m%d a vote in %v, as the wrong kind of member", s.m.Index, m.Index, k)
 		}
@@ -132,7 +132,7 @@ func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	keeps, k := 0, h.Members()
 	for i := min(b.Received, h.Commit(), m.Current.Last()); i > m.Current.base; i-- {
 		if InEveryMajority(k.Voters, func(id raft.PeerID) bool {
-			return slices.ContainsFunc(h.lives(id), func(x *Member) bool {
+			return slices.ContainsFunc(h.withFormerDisks(id), func(x *Member) bool {
 				return !x.Witness && h.stores(x, i)
 			})
 		}) {

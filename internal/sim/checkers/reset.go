@@ -46,8 +46,8 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 			h.staged(raft.Index(i+1), head)
 		}
 	}
-	h.visits.now = h.StateAt(kept).sessions
-	clear(h.visits.effect) // the commands' effects may be undone
+	h.sessionCommands.now = h.StateAt(kept).sessions
+	clear(h.sessionCommands.effect) // the commands' effects may be undone
 }
 
 // resets reports whether e is the configuration entry of the member's forced recovery.

@@ -211,7 +211,7 @@ func (d *Disk) start() {
 	d.Hang = 0
 	d.ticket++
 	ticket := d.ticket
-	d.Trap = env.spring(d.Trap, took)
+	d.Trap = env.triggerTrap(d.Trap, took)
 	if !d.Held {
 		env.After(took, func() { d.finish(ticket, fails, which, prepare) })
 	}

@@ -96,7 +96,7 @@ type Trap struct {
 
 // triggerTrap schedules a trap's crash during an operation that begins now. It returns nil, or t if the trap stays
 // armed.
-func (env *Env) spring(t *Trap, took time.Duration) *Trap {
+func (env *Env) triggerTrap(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t
 	}

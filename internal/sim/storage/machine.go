@@ -20,8 +20,8 @@ func (s *Snapshots) newApplier() {
 		fsm.StateMachine
 		InBatches(begin func(*fsm.Batch) error) fsm.StateMachine
 	}
-	if s.base != nil {
-		s.Machine, machine = s.base.Machine, s.base
+	if s.database != nil {
+		s.Machine, machine = s.database.Machine, s.database
 	} else {
 		s.Machine = register.NewMachine(env.Swarm.Keys)
 		s.Machine.User, machine = env.UserMachine(), s.Machine

@@ -79,7 +79,7 @@ func (s *Snapshots) MakeRoom() {
 
 // Request schedules a snapshot that a user has requested.
 func (s *Snapshots) Request() {
-	s.schedule.Ask(s.base != nil && s.draw.Chance(0.5))
+	s.schedule.Ask(s.database != nil && s.draw.Chance(0.5))
 	s.wakeSaver()
 }
 

@@ -30,9 +30,9 @@ type Snapshots struct {
 	Machine *register.Machine
 	// database is the state machine if it persists its own state, and survives while the member is down. Otherwise it
 	// is nil.
-	base *register.Database
+	database *register.Database
 	// lostDatabase is the database that Damage took away, which Repair may put back.
-	lost *register.Database
+	lostDatabase *register.Database
 	// Applier is the production applier, which runs Machine.
 	Applier *apply.Applier
 	Trap    *Trap
@@ -103,9 +103,9 @@ func newSnapshots(env *Env) *Snapshots {
 
 // newDatabase makes an empty database, if the member has one.
 func (s *Snapshots) newDatabase() {
-	s.base, s.lost = nil, nil
+	s.database, s.lostDatabase = nil, nil
 	if s.env.Swarm.Databases>>s.env.Index&1 == 1 && !s.env.Witness {
-		s.base = register.NewDatabase(s.env.Swarm.Keys)
+		s.database = register.NewDatabase(s.env.Swarm.Keys)
 	}
 }
 
@@ -135,7 +135,7 @@ func (s *Snapshots) run(do func() error, then func(error)) {
 	fails := env.Fire(swarm.SnapshotError, s.draw.Chance(w.Rate[swarm.SnapshotError]))
 	job := &step{do}
 	s.steps = append(s.steps, job)
-	s.Trap = env.spring(s.Trap, took)
+	s.Trap = env.triggerTrap(s.Trap, took)
 	run := func() {
 		s.steps = slices.DeleteFunc(s.steps, func(x *step) bool { return x == job })
 		if fails && env.Firing() {
@@ -180,8 +180,8 @@ func (s *Snapshots) crash() {
 	if s.save != nil || s.install != nil {
 		s.env.Report.Snapshots.Interrupted++
 	}
-	if s.base != nil && s.draw.Chance(0.5) {
-		s.base.LosePower()
+	if s.database != nil && s.draw.Chance(0.5) {
+		s.database.LosePower()
 	}
 	s.Files, s.Trap, s.schedule, s.save, s.saved = nil, nil, nil, nil, raft.SnapshotMeta{}
 	s.install, s.lastInstall, s.unreported = nil, nil, nil
@@ -213,7 +213,7 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 	}
 	env.History.SnapshotRecovered(env.Member, newest, state.Damaged, s.Damaged())
 	s.every = env.Swarm.SnapshotEvery
-	s.schedule = member.NewSaveSchedule(s.policy(), s.base != nil || env.Witness,
+	s.schedule = member.NewSaveSchedule(s.policy(), s.database != nil || env.Witness,
 		checkers.Mix(env.Seed^env.Life<<8^uint64(env.Index)), s.scheduleClock(), newest)
 	s.wakeSaverAt = 0
 	return state, nil
@@ -282,7 +282,7 @@ func (s *Snapshots) audit() {
 	if ok {
 		err = snapshots.Verify(meta.Last)
 	}
-	env.check(!meta.Mark || env.Witness || s.base.Synced() >= meta.State, name,
+	env.check(!meta.Mark || env.Witness || s.database.Synced() >= meta.State, name,
 		"m%d: after a crash the state of mark %v is lost", env.Index, meta.Last)
 	env.check(err == nil && meta.Last.Index >= stored.Base.Index, name,
 		"m%d: after a crash the log begins after %v, the newest snapshot is at %v: %v", env.Index,
@@ -299,11 +299,11 @@ func (s *Snapshots) Damage() {
 	if !hit || !w.On[swarm.Damage] || s.onTrial() || !env.MayDamage() {
 		return
 	}
-	if s.base != nil && s.lost == nil && older {
+	if s.database != nil && s.lostDatabase == nil && older {
 		if env.Fire(swarm.Damage, true) {
-			lost := s.base
+			lost := s.database
 			s.newDatabase()
-			s.lost, s.damagedUpTo = lost, env.History.Commit()
+			s.lostDatabase, s.damagedUpTo = lost, env.History.Commit()
 			env.Note("database lost")
 		}
 		return
@@ -345,7 +345,7 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 }
 
 // EverDamaged reports whether a bit of a snapshot was inverted, or the database was lost.
-func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lost != nil }
+func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lostDatabase != nil }
 
 // Damaged reports whether a snapshot or the database was damaged, and no later snapshot has replaced it.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
@@ -363,8 +363,8 @@ func (s *Snapshots) Repair() {
 		return
 	}
 	s.refused = false
-	if s.lost != nil && s.base.Last == 0 {
-		s.base, s.lost = s.lost, nil
+	if s.lostDatabase != nil && s.database.Last == 0 {
+		s.database, s.lostDatabase = s.lostDatabase, nil
 	}
 	for _, f := range slices.Backward(s.flips) { // undo in reverse order, because two flips may have hit the same byte
 		if b, ok := s.byteAt(f.name, f.at); !ok || b != f.left {

@@ -89,7 +89,7 @@ func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 // onTrial reports whether the database still holds the state that an interrupted trial restore left. The member then
 // depends on its snapshot.
 func (s *Snapshots) onTrial() bool {
-	return s.base != nil && s.leftByTrial > 0 && s.base.Last == s.leftByTrial
+	return s.database != nil && s.leftByTrial > 0 && s.database.Last == s.leftByTrial
 }
 
 // unreadable is a snapshot on a disk that fails.

@@ -168,7 +168,7 @@ func (v *Volume) Start() {
 	}
 	for _, d := range v.flight.Members {
 		took, d.Hang = took+d.Hang, 0
-		d.Trap = d.env.spring(d.Trap, took)
+		d.Trap = d.env.triggerTrap(d.Trap, took)
 	}
 	v.finishAfter(took)
 }
