@@ -92,7 +92,7 @@ func (c *Core) noteRevision(m *raft.Message) {
 		*s = said
 		return
 	}
-	// There is room for every member, and for as many that join or leave.
+	// Keep a record for every member, and for as many peers that are being added or removed.
 	if c.revisions = slices.DeleteFunc(c.revisions, c.expired); len(c.revisions) < 2*raft.MaxMembers {
 		c.revisions = append(c.revisions, said)
 	}

@@ -58,8 +58,8 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
-// askForState asks the leader for a snapshot that has the state which this member lacks. It asks
-// with each heartbeat until it installs one of this leader: an earlier one may be gone for good.
+// askForState asks the leader for a snapshot to replace this member's damaged one. It asks with each heartbeat until
+// an install from the current leader begins, because an earlier leader may be gone for good.
 func (c *Core) askForState() {
 	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
 		term, _ := c.tail.TermAt(c.tail.First() - 1)
@@ -103,8 +103,8 @@ func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotM
 	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
 }
 
-// knowsConfiguration reports whether the configuration in force is the newest one of the log,
-// compacted entries included.
+// knowsConfiguration reports whether this member's configuration is the newest in its log, including compacted
+// entries. It may not be if the snapshot that stored the configuration is lost.
 func (c *Core) knowsConfiguration() bool {
 	return !c.baseLost || !c.lacksState() || c.configuration().Index >= c.tail.First()
 }

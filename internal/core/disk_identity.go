@@ -127,9 +127,9 @@ func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.Written
 
 // The leader's list of incarnations.
 
-// noteReply records that a follower has answered a heartbeat. If its incarnation has changed, the
-// leader forgets what it knew of that follower. It remembers only which incarnation was rolled
-// back, because somebody may put that copy back once more.
+// noteReply records a follower's reply and its incarnation. If the incarnation has changed, the leader resets the
+// follower's progress. It remembers only which incarnation was rolled back, because an operator may restore that same
+// copy again.
 func (c *Core) noteReply(p *follower, incarnation uint64) {
 	if message.Succeeds(incarnation, p.Forgetful) {
 		p.Forgetful = incarnation

@@ -61,7 +61,8 @@ type leaderless struct {
 	refusedAt time.Duration
 	// wasBlocked is set if this member was blocked when its own leadership ended.
 	wasBlocked bool
-	// steppedAside is set if this member stepped down for a voter that can send what it can't; see witness.go.
+	// steppedAside is set if this member stepped down because only another member has the entries or the snapshot
+	// that a voter needs; see witness.go.
 	steppedAside bool
 	// removed is set if a voter has reported that this member was removed.
 	removed  bool

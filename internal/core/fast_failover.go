@@ -274,7 +274,7 @@ func (c *Core) electionDelay() time.Duration {
 	return wait
 }
 
-// allSlots returns the time that the slots of all voters take together.
+// allSlots returns the time that it takes for every voter to have had its turn to request pre-votes.
 func (c *Core) allSlots() time.Duration {
 	return time.Duration(max(len(c.configuration().Voters), 1)) * c.slotLength()
 }

@@ -37,7 +37,7 @@ type announcement struct {
 	at     time.Duration
 }
 
-// planAnnouncement is called when the commit index has risen.
+// planAnnouncement schedules a message that tells followers the new commit index, unless one is scheduled already.
 func (c *Core) planAnnouncement() {
 	if l := c.leading; l.announce.commit == 0 {
 		l.announce = announcement{c.box.Commit(), l.committedAt + announceAfter}
@@ -107,7 +107,8 @@ type bareQuorum struct {
 	skipped []raft.PeerID
 }
 
-// noteQuorum is called when the answers to a round have just confirmed reads.
+// noteQuorum records which voters were not needed to confirm the reads of a round, so that the next round can skip
+// them.
 func (c *Core) noteQuorum(round uint64) {
 	t := &c.reads.bareQuorum
 	t.needless, t.skipped = t.needless[:0], t.skipped[:0]
@@ -228,7 +229,7 @@ func (c *Core) appliedWaits() bool {
 	return !c.support.agreed && c.applyingBytes <= maxWaitingBytes
 }
 
-// Memory.
+// Managing memory.
 
 // Footprint lists the memory that nearly every turn uses, for prefetching.
 func (c *Core) Footprint(l *prefetch.List) {
@@ -281,8 +282,8 @@ func (c *Core) EvictCommitted() { c.tail.Evict(c.box.Commit()) }
 // SetMaxApplyBytes changes Options.MaxApplyBytes. A higher one takes effect with the next Take.
 func (c *Core) SetMaxApplyBytes(n int) { c.o.MaxApplyBytes = n }
 
-// Shrink frees what a busy member keeps for speed: the cache of entries, and the spare room of its
-// lists. It may be called at any time. A follower that lags is then served from the disk.
+// Shrink frees the entry cache and unused slice capacity. It may be called at any time. A lagging follower is then
+// served from the disk.
 func (c *Core) Shrink() {
 	c.tail.Evict(c.dispatched)
 	trim(&c.heldMessages)

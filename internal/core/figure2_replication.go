@@ -552,7 +552,7 @@ func (c *Core) countCommit() {
 	}
 }
 
-// Heartbeats.
+// The leader sends heartbeats.
 
 // tickLeader sends heartbeats, and steps down without a quorum (check-quorum, thesis §6.2).
 func (c *Core) tickLeader() {
@@ -617,8 +617,8 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.report(b.Round)
 }
 
-// onHeartbeatReply learns how much of the log a follower has, and that it has followed this leader
-// in that round.
+// onHeartbeatReply updates a follower's match index, and records that the follower has answered the heartbeat's
+// round.
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
@@ -652,7 +652,8 @@ func (c *Core) answeredRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.AnsweredRound })
 }
 
-// quorumRound returns the latest round that a quorum has reached. of returns each follower's round.
+// quorumRound returns the latest heartbeat round that a quorum has reached, where of(p) is the round that follower p
+// has reached.
 func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 	conf := c.configuration()
 	return ballotbox.Reached(conf, func(id raft.PeerID) uint64 {

@@ -189,7 +189,7 @@ func (c *Core) checkInvariants() {
 	}
 }
 
-// Roles.
+// The state of each role, and changes of role.
 
 // roleState is the state that lasts while the role and the leader stay the same. setRole replaces the whole struct,
 // so that nothing from the old role survives.

@@ -73,7 +73,7 @@ func (r *room) full() bool { return r.left < lowBytes+r.wanted }
 // Full reports whether a member with the given free log space rejects commands.
 func Full(room int64) bool { return room < lowBytes }
 
-// fits reports whether the log can take bytes more, and still have keep bytes free.
+// fits reports whether the log would still have keep bytes free after appending the given bytes.
 func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= bytes }
 
 // refuses reports whether this follower has refused a command for lack of space, and would refuse it again.

@@ -24,16 +24,16 @@ import (
 type extensions struct {
 	times times // See options.go.
 
-	// See fast_failover.go and election_timer.go.
+	// This state decides when to campaign; see fast_failover.go and election_timer.go.
 	detector   detector
 	leaderless leaderless
 
-	// See priorities.go and blocked_leader.go.
+	// This state decides who should lead; see priorities.go and blocked_leader.go.
 	applyTarget  applyTarget
 	autoTransfer autoTransfer
 	blockage     blockage
 
-	// See lease_reads.go.
+	// promise is this member's lease promise to a leader; see lease_reads.go.
 	promise leasePromise
 	// leaseSeq is the number of the write that makes the lease promise durable.
 	leaseSeq uint64
@@ -44,19 +44,19 @@ type extensions struct {
 	// lastReadable is the Readable that the last Take returned.
 	lastReadable Readable
 
-	// See wall_clock.go.
+	// wall tracks this member's wall clock, and clocks those of the other voters; see wall_clock.go.
 	wall   clock.Wall
 	clocks clock.Group
 
-	// See quiescence.go.
+	// hosted is used only in a Host; see quiescence.go.
 	hosted hosted
 
-	// See forwarding.go.
+	// waiting queues the proposals that can't be accepted yet; see forwarding.go.
 	waiting waitingProposals
 	// lastForward is the number of the last batch forwarded to a leader.
 	lastForward uint64
 
-	// See full_disk.go.
+	// room tracks the free space in the log; see full_disk.go.
 	room room
 	// diskWasFull is set if the disk was full at the last Take.
 	diskWasFull bool
@@ -69,7 +69,7 @@ type extensions struct {
 	// baseLost is set if no snapshot has the configuration at the base of the log; see damaged_snapshot.go.
 	baseLost bool
 
-	// See group_identity.go and founding.go.
+	// mismatches lists the peers from other groups of the same name; see group_identity.go.
 	mismatches   []mismatch
 	coveredLives []lifeAt // see recallLives
 	founding     founding
@@ -78,7 +78,7 @@ type extensions struct {
 	// rolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
 	rolledBack bool
 
-	// See unknown_peers.go.
+	// peerCheck and told track the inquiry about peers that are not known as voters; see unknown_peers.go.
 	peerCheck peerCheck
 	told      toldConfiguration
 	// askedAt is when the voters were last asked for their configurations, or 0.
@@ -97,21 +97,21 @@ type extensions struct {
 
 	droppable raft.Index
 
-	// See compatibility.go.
+	// revisions holds the protocol revision of each peer; see compatibility.go.
 	revisions []peerRevision
 
-	// See addresses.go.
+	// addresses holds the peer addresses that don't come from the log; see addresses.go.
 	addresses addresses.Book
 	// searchAt is when silent peers are next tried at other addresses.
 	searchAt time.Duration
 
-	// See member_metadata.go.
+	// metadata is what this member reports about itself; see member_metadata.go.
 	metadata   metadata.Own
 	divergence divergenceCache
 	// arrivedAt is the commit index at the time when wasCurrent became true, or 0 before then; see arriving.
 	arrivedAt raft.Index
 
-	// See status.go.
+	// observer measures this member's progress for the status.
 	observer observe.Self
 }
 

@@ -115,7 +115,8 @@ type earlierLease struct {
 	length time.Duration
 }
 
-// changeLease is called before a leader's election timeout changes.
+// changeLease is called before a leader's election timeout changes. It records the lease length that stays valid for
+// the rounds that were already sent.
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {

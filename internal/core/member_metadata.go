@@ -330,7 +330,7 @@ func (c *Core) checkCommand(cmd []byte, schema string) error {
 
 // Comparisons of the members' states: the inputs and the schedule. Package metadata compares.
 
-// Digested reports the digest of this member's state, for a pending comparison that it has applied.
+// Digested reports the digest of this member's state at the index of a pending state comparison.
 func (c *Core) Digested(now time.Duration, d message.Digest) {
 	c.advance(now)
 	c.metadata.Digested(now, d)
@@ -364,7 +364,7 @@ func (c *Core) Comparison() (wanted, running bool) {
 // Compared returns the index of the last state comparison whose result is in the log.
 func (c *Core) Compared() raft.Index { return c.configuration().Verification.Index }
 
-// scheduledComparison returns when this leader's schedule calls for a comparison.
+// scheduledComparison returns when this leader's next periodic state comparison is due.
 func (c *Core) scheduledComparison() time.Duration {
 	if c.o.VerifyInterval <= 0 {
 		return never
@@ -373,8 +373,7 @@ func (c *Core) scheduledComparison() time.Duration {
 	return last + min(c.o.VerifyInterval, never-last)
 }
 
-// verificationDue reports whether the schedule calls for a comparison now, and this member may ask
-// for one.
+// verificationDue reports whether a periodic state comparison is due, and is not deferred.
 func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }

@@ -47,7 +47,7 @@ func (m rank) precedes(o rank) bool {
 	return cmp.Or(cmp.Compare(o.log, m.log), cmp.Compare(m.tieBreak, o.tieBreak)) < 0
 }
 
-// ranking orders the voters by what the configuration says of them, so all members agree on it.
+// ranking orders the voters by the data in the configuration alone, so all members agree on the order.
 type ranking struct {
 	*raft.Configuration
 	group raft.GroupID

@@ -71,8 +71,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	c.updateLiveness(links.TakeRecheck())
 }
 
-// updateLiveness applies the state of the Host links to this member's role. recheck is true if a peer's Host seems to
-// have no record of its liveness support with this member, which must then be confirmed.
+// updateLiveness updates this member from the state of the links between Hosts. recheck is true if a peer's Host
+// seems to have no record of the agreement to rely on Host heartbeats, which must then be confirmed.
 func (c *Core) updateLiveness(recheck bool) {
 	switch {
 	case c.leading != nil:
@@ -163,20 +163,21 @@ func (c *Core) keepRevision(id raft.PeerID) {
 	}
 }
 
-// The follower's side of liveness support.
+// How a follower relies on the heartbeats of its leader's Host.
 
 // leaderSupport is a follower's record of its agreement with the leader to rely on Host heartbeats.
 type leaderSupport struct {
-	// run is the run ID of the leader's Host, or 0 if there is no agreement.
+	// run is the run ID of the leader's Host, or 0 unless the follower relies on that Host's heartbeats.
 	run uint32
 	// round is the newest heartbeat round received.
 	round uint64
-	// recheck is set if, since that round, the leader's Host has seemed to have no record of the agreement.
+	// recheck is set if the leader's Host seems not to know that this follower relies on it. The next heartbeat
+	// clears it.
 	recheck bool
 
-	// agreed is set if this member agreed to sleep in that round.
+	// agreed is set if this member agreed to sleep in its reply to the newest heartbeat.
 	agreed bool
-	// last is the log's last index at that round.
+	// last is the log's last index when the newest heartbeat arrived.
 	last raft.Index
 	// requestAt is the base for heartbeatRequestDeadline.
 	requestAt time.Duration
@@ -300,11 +301,11 @@ func (c *Core) leftOut() bool {
 	return !member && !c.electable()
 }
 
-// The leader's side of liveness support.
+// How a leader relies on the heartbeats of its followers' Hosts.
 
 // followerSupport is a leader's record of its agreement with a follower to rely on Host heartbeats.
 type followerSupport struct {
-	// run is the run ID of the follower's Host, or 0 if there is no agreement.
+	// run is the run ID of the follower's Host, or 0 unless the leader relies on that Host's heartbeats.
 	run uint32
 
 	// repliedAt is the time of the follower's last reply, which also set standalone and needsHeartbeats.
@@ -314,18 +315,18 @@ type followerSupport struct {
 	// needsHeartbeats is set if the follower's failure detector runs on this leader's heartbeats.
 	needsHeartbeats bool
 
-	// unoffered is the last round whose heartbeat offered the follower no liveness support.
+	// unoffered is the last round in which the leader did not offer the follower to rely on Host heartbeats.
 	unoffered uint64
 	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
 	askedAt time.Duration
 	// agreed is the round in which the follower agreed to sleep, or 0.
 	agreed uint64
-	// An agreement to sleep counts only in a round after voidUpTo.
+	// voidUpTo is the last heartbeat round whose replies don't count as agreeing to sleep.
 	voidUpTo uint64
 	// settled is set once the follower has answered a round after voidUpTo.
 	settled bool
 
-	// live is set if the follower's Host is up, and has not restarted since the agreement.
+	// live is set if the follower's Host is up, and has not restarted since the follower's last reply.
 	live bool
 	// absent is set if the follower is down or silent, so that the group may sleep without it.
 	absent bool
@@ -355,7 +356,7 @@ func (c *Core) offerSupport(p *follower) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
 }
 
-// noteSupport learns a follower's answer to offerSupport.
+// noteSupport records whether a follower's heartbeat reply agrees to rely on Host heartbeats, and to sleep.
 func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	if c.o.Links == nil {
 		return
@@ -482,7 +483,7 @@ func (c *Core) planHeartbeat(id raft.PeerID) {
 type sleep struct {
 	// usedAt is when the leader last had work.
 	usedAt time.Duration
-	// offered is the first round since usedAt that offered sleep, or 0.
+	// offered is the first heartbeat round since usedAt that asked the followers to sleep, or 0.
 	offered uint64
 	asleep  bool
 	// until is when the sleeping leader needs its next turn.
@@ -530,8 +531,8 @@ func (c *Core) groupNeedsRounds() bool {
 // quiet reports whether this leader has nothing to do.
 func (c *Core) quiet() bool { return c.idle() && !c.busyLeading() && !c.groupNeedsRounds() }
 
-// offerSleep is called when a regular heartbeat round begins. It offers sleep once the next write is overdue. After
-// an isolated write that is soon, because waking is cheap.
+// offerSleep makes the heartbeat round that is beginning ask the followers to sleep, if the group has been idle for
+// longer than its recent writes suggest. After an isolated write that happens soon, because waking is cheap.
 func (c *Core) offerSleep() {
 	if c.o.Links == nil {
 		return
@@ -698,7 +699,7 @@ type deferral struct {
 	told, owed raft.Index
 }
 
-// notePause is called when the commit index rises, with the time since it last did.
+// notePause records the time between the last two commits, from which a leader in a Host estimates the write rate.
 func (c *Core) notePause(pause time.Duration) {
 	if c.o.Links == nil {
 		return
@@ -723,7 +724,8 @@ func (c *Core) planDeferredRound() {
 	c.leading.deferral.until = end.Truncate(c.o.HeartbeatInterval)
 }
 
-// noteRound is called when a regular round has begun.
+// noteRound records the commit index at the start of a regular heartbeat round, and plans how long the next round may
+// be deferred.
 func (c *Core) noteRound() {
 	r := &c.leading.deferral
 	r.owed, r.told = r.told, c.box.Commit()

@@ -272,7 +272,7 @@ func (c *Core) SeesWrongClock() bool {
 	return agreed.OwnSkew() != 0 || agreed.LogAhead() != 0 && !c.o.Foreign
 }
 
-// Progress.
+// Measuring progress for health checks.
 
 // SilentAfter is the number of election timeouts without a reply after which a follower counts as down.
 const SilentAfter = 2
@@ -331,7 +331,8 @@ func (c *Core) observedLog() observe.Log {
 	}
 }
 
-// observeMessage is called after a message of the current term was handled.
+// observeMessage updates the progress measurements from a handled message of the current term, and sends a ping if
+// one is due.
 func (c *Core) observeMessage(m *raft.Message) {
 	if b, ok := m.Body.(*message.Heartbeat); ok && b.Round != 0 && m.From == c.leader {
 		self := c.observer.In(c.term())
@@ -439,7 +440,7 @@ func (c *Core) Observations() Observations {
 	return out
 }
 
-// Sizes.
+// Counting the records about peers.
 
 // Sizes counts the records that a member keeps about or for its peers. Each count has a bound that depends neither on
 // uptime nor on what peers send. The simulator checks those bounds.

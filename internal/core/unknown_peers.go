@@ -68,9 +68,9 @@ func (c *Core) authorize(m *raft.Message) bool {
 	return true
 }
 
-// mayRaiseTerm reports whether a message from a peer without a vote may end the current term. A
-// peer that this leader is adding to the group may: it may have kept a later term from its past,
-// and it takes no entries until the group has reached that term.
+// mayRaiseTerm reports whether a message from a non-voter may end the current term. Only a peer that this leader is
+// adding to the group may do so. Such a peer may have a later term from its past, and accepts no entries until the
+// group has reached that term.
 func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 	leaves := func(l leaver) bool { return l.peer.ID == from }
 	return c.peer(from) != nil && !slices.ContainsFunc(c.leading.leavers, leaves) &&

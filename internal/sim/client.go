@@ -144,7 +144,7 @@ func (c *Cluster) writeOne(m *member) *op {
 	return c.writeTo(m, commands{n: 1, bytes: checkers.CommandHead})
 }
 
-// propose gives commands to the member.
+// propose submits commands to the member.
 func (m *member) propose(ops []*op, ps []core.Proposal) {
 	m.note("propose", ops[0].Serial, uint64(len(ops)))
 	if m.refusesCalls(ops...) {

@@ -23,7 +23,7 @@ func (m *member) verdict() health.Verdict {
 	return health.Judge(&facts)
 }
 
-// verdictDelay is for how long a verdict may be wrong.
+// verdictDelay returns how long a health verdict may stay wrong.
 func (c *Cluster) verdictDelay() time.Duration {
 	return (health.Patience+4)*c.swarm.Election + 20*c.roundTime()
 }

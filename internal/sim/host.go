@@ -71,13 +71,13 @@ func newHost(s *site, index, machines int) *host {
 	return h
 }
 
-// add gives the host the member of one more group.
+// add places one more group's member on the host.
 func (h *host) add(m *member) {
 	h.members = append(h.members, m)
 	m.host, m.label, m.rate = h, m.c.swarm.Limits.Group, h.timekeeper().rate
 }
 
-// timekeeper returns the member whose clocks are those of the machine.
+// timekeeper returns the member whose clocks serve as the whole host's.
 func (h *host) timekeeper() *member { return h.members[0] }
 
 func (h *host) clock() time.Duration { return h.timekeeper().clock() }

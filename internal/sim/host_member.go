@@ -171,7 +171,7 @@ func (m *member) askToShed() bool {
 	return true
 }
 
-// freeMemory does at random what a Host does when a member is quiet, or memory is short.
+// freeMemory randomly shrinks the member's caches, as a Host does when a member is idle or memory is short.
 func (m *member) freeMemory() {
 	switch m.draw.Pick(16) {
 	case 0:

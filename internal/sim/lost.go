@@ -114,8 +114,8 @@ func (m *member) undamaged() bool {
 	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
-// majorityKeepsDirectories reports whether a majority of voters still has the incarnation that the leader last saw.
-// The member without, which is about to lose its data, does not count.
+// majorityKeepsDirectories reports whether a majority of the voters still has the incarnation that the leader last
+// saw. It does not count the member in the parameter without, which is about to lose its data.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
 	return checkers.Majority(voters, func(id raft.PeerID) bool {

@@ -1,5 +1,5 @@
-// Package clock is what a member knows of the time of day: whether its own wall clock has jumped,
-// and which time a leader writes into entries. Every now is a monotonic time of that member.
+// Package clock tracks the time of day for a member: whether its wall clock has jumped, and which timestamp a leader
+// writes into entries. Every parameter named now is a monotonic time of that member.
 package clock
 
 import "time"

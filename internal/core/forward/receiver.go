@@ -96,8 +96,8 @@ func (r *Receiver) take(m *member, log Append) (took bool) {
 	}
 }
 
-// TakeWaiting appends the batches for which there is room now. The member that goes first rotates,
-// because one window may fill all the room.
+// TakeWaiting appends the waiting batches that the leader can accept now. The member that goes first rotates, because
+// one member's window may use up the leader's capacity.
 func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 	first := -1
 	for i, m := range r.members {
@@ -172,7 +172,7 @@ type member struct {
 	// starts holds the replies for each start of the member, the most recently active last. A restarted member
 	// forwards under a new Sender, while batches from before the restart may still arrive in any order.
 	starts []batchReplies
-	// waiting are batches of one Sender, by Seq, that wait for room or for the batch before them.
+	// waiting holds one Sender's batches, ordered by Seq, that wait for capacity or for an earlier batch.
 	waiting []*message.Propose
 }
 

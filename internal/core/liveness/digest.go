@@ -8,21 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file checks whether two Hosts agree on which groups have liveness support between them. Each side hashes the
-// group and term of every support, and sends the XOR of the hashes as a digest. If the digests differ, the Hosts also
-// send one digest for each of 256 buckets of groups, to narrow down the group.
+// This file checks whether two Hosts agree on which groups rely on their heartbeats, which is called liveness
+// support. Each side hashes the group and term of every support, and sends the XOR of the hashes as a digest. If the
+// digests differ, the Hosts also send one digest for each of 256 buckets of groups, to narrow down the group.
 
-// Liveness support begins and ends on one side first, so digests often differ for a moment. If a bucket keeps
-// differing by the hash of one group's support, that group rechecks it. If the bucket differs for long in any way,
-// all its groups do. A recheck costs a healthy group one round of heartbeats.
+// The two Hosts record a group's support at different times, so digests often differ for a moment. If a bucket
+// differs by exactly one group's hash for singleAfter, that group rechecks its support. If a bucket differs in any
+// way for bucketAfter, all its groups recheck. A recheck costs a healthy group one round of heartbeats.
 const (
 	singleAfter = 2 // in heartbeat intervals
-	// bucketAfter is in election timeouts. By then the recheck of a single group has ended its
-	// support.
+	// bucketAfter is in election timeouts. It is long enough for the recheck of a single group to finish first.
 	bucketAfter = 3
 )
 
-// digest summarizes the liveness support between this Host and one peer, over all groups.
+// digest summarizes which groups rely on the Host heartbeats between this Host and one peer.
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
@@ -38,14 +37,14 @@ type difference struct {
 	bySince time.Duration
 }
 
-// toggle adds a group's support to the digest, or removes it.
+// toggle adds a group and its term to the digest, or removes them if they are in it.
 func (d *digest) toggle(l *Links, term raft.Term) {
 	d.sum ^= l.supportHash(term)
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare checks a peer's digest, and requests a recheck from the groups whose liveness support the peer seems to
-// lack.
+// compare checks a peer's digest. If it keeps differing, compare asks the affected groups to confirm that they still
+// rely on Host heartbeats.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -83,7 +82,8 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck asks each of the given groups that has liveness support with p to confirm it.
+// requestRecheck wakes each of the given groups that relies on p's Host heartbeats, so that the group confirms that
+// with its member on p.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {

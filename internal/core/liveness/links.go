@@ -24,8 +24,8 @@ type Links struct {
 // Watch says that a member wants a turn when the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
-	// Term is the term of the liveness support between the two members, or 0 if there is none. Support implies that
-	// the peer is a Host at Addr.
+	// Term is the term in which the two members agreed to rely on Host heartbeats, or 0 if they did not. A nonzero
+	// Term implies that the peer is a Host at Addr.
 	Term raft.Term
 	Addr string
 }
@@ -39,7 +39,7 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close ends the member's liveness support, which its peers then notice. It is idempotent.
+// Close removes the member from the table, which its peers notice through the digest. It is idempotent.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -75,8 +75,8 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether, since the last call, a peer has seemed to have no record of its liveness support with
-// this member.
+// TakeRecheck reports whether, since the last call, a peer's Host has seemed not to know that this member relies on
+// its heartbeats.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
 // SetWatches replaces the member's watches, one for each peer, and reports whether they have

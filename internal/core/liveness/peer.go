@@ -24,7 +24,7 @@ const (
 	clockStep = time.Second
 )
 
-// Link is what members know of a peer process. Times are 0 for what has not happened.
+// Link is the state of a peer process, as members see it. A time is 0 until its event happens.
 type Link struct {
 	// Run is a random ID of the peer's current start. It is 0 if no Host heartbeat has arrived, so the peer may not
 	// be a Host.

@@ -183,7 +183,8 @@ func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 	t.wakeSome(l.Lag, out)
 }
 
-// publishSelf is called once in a heartbeat interval.
+// publishSelf updates the state that Self returns, and wakes all groups if this process has become stalled or full,
+// or has recovered. It is called once per heartbeat interval.
 func (t *Table) publishSelf(l Levels) {
 	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
 		t.oldest, t.advancedAt = oldest, t.now

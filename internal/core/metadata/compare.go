@@ -13,14 +13,14 @@ import (
 // member captures its state when it applies that entry, and reports the digest once it is computed. The second entry
 // has the result. Commands continue in between, and any leader can finish a comparison that another began.
 
-// slowDigest is how many times longer than a majority the other members may take for their digests.
+// slowDigest limits the wait for the remaining members' digests, as a multiple of the time that the majority took.
 const slowDigest = 10
 
 // LastComparison returns the time from which a leader schedules the next comparison. It includes the leader's own
 // last digest as a follower, so that leader changes don't postpone the next comparison.
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
-// verify begins or finishes a comparison, and reports whether it did.
+// verify begins or finishes a comparison of the members' states, and reports whether it did.
 func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
 	v := &next.Verification
 	if v.Pending != 0 {
@@ -41,8 +41,8 @@ func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
 	return true
 }
 
-// collectDigests returns the reports that have a digest for the pending comparison, and whether no
-// other is worth waiting for.
+// collectDigests returns the reports that have a digest for the pending state comparison, and whether the leader
+// should stop waiting for more.
 func (r *Review) collectDigests(
 	conf *raft.Configuration, h *Evidence,
 ) (map[raft.PeerID]*message.Report, bool) {

@@ -55,8 +55,8 @@ func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
-// Waits reports whether the member waits for a configuration with new metadata. A version above the
-// group's is no reason to wait once the configuration has it: an upgrade may take days.
+// Waits reports whether the member waits for a configuration with new metadata. It does not wait merely because its
+// recorded version is above the group's, since an upgrade may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -89,18 +89,18 @@ func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digest
 // VerifyAfter asks for a comparison of the states at a later index than i.
 func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) }
 
-// Defer sets whether the member postpones its requests for a comparison.
+// Defer sets whether the member postpones its requests for a state comparison.
 func (o *Own) Defer(waits bool) { o.waits = waits }
 
-// Deferred reports whether the member may not ask for a comparison now.
+// Deferred reports whether the member's requests for a state comparison are postponed.
 func (o *Own) Deferred() bool { return o.waits }
 
-// WantsComparison reports whether the member would ask for a comparison, if it were not deferred.
+// WantsComparison reports whether the member has an outstanding request for a state comparison, even a deferred one.
 func (o *Own) WantsComparison(conf *raft.Configuration) bool {
 	return unmet(o.wantedAfter, &conf.Verification)
 }
 
-// asksAfter returns the index after which the member requests a comparison now, or 0 if it requests none.
+// asksAfter returns the index after which the member requests a state comparison now, or 0 if it requests none.
 func (o *Own) asksAfter() raft.Index {
 	if o.waits {
 		return 0
@@ -108,14 +108,14 @@ func (o *Own) asksAfter() raft.Index {
 	return o.wantedAfter
 }
 
-// unmet reports whether a comparison is wanted after an index, and none has begun since.
+// unmet reports whether a state comparison was requested after an index, and none has begun since.
 func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. The member may have been
-// rebuilt since it was named as diverged, or have lost that mark by being removed and added. The member asks once it
-// has caught up after its start, and again whenever the mark is cleared.
+// RequestRecheck requests a state comparison if the last one did not confirm this member's state. The member may have
+// been rebuilt since it was marked as diverged, or have lost that mark by being removed and added. The member asks
+// once it has caught up after its start, and again whenever the mark is cleared.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

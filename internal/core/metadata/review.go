@@ -10,7 +10,7 @@ import (
 
 // Review is the leader's state for turning the members' reports into configuration metadata.
 type Review struct {
-	// index identifies the pending comparison, and since is when this leader first saw it.
+	// index identifies the pending state comparison, and since is when this leader first saw it.
 	index raft.Index
 	since time.Duration
 	// until is when the leader stops waiting for the remaining digests. It is 0 until a majority has answered.
@@ -27,9 +27,9 @@ type Evidence struct {
 	Expected []raft.PeerID
 
 	Commit, Last raft.Index
-	// ComparisonDue is set if the leader's schedule calls for a comparison.
+	// ComparisonDue is set if a periodic state comparison is due.
 	ComparisonDue bool
-	// Patience is the minimum time that a comparison waits for a minority.
+	// Patience is the minimum time that a state comparison waits for the digests of a minority.
 	Patience time.Duration
 	MaxBytes int // see [MaxBytes]
 }

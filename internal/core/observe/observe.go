@@ -101,7 +101,7 @@ func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 // Installs records that the follower gets the log up to i with a snapshot, and not as entries.
 func (f *Follower) Installs(i raft.Index) { f.installed = max(f.installed, i) }
 
-// Measure is called when the follower has answered a heartbeat.
+// Measure updates the lag of a follower's log and state machine. It is called after each heartbeat reply.
 func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
 	if f.log.begun && p.Match > max(f.log.index, f.installed) {
 		f.entries = stream{true, now}

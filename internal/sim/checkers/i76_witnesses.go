@@ -96,7 +96,7 @@ func (h *History) givesNoState(s *step) {
 	h.Check(!s.m.holdsLease(), NoState, "m%d holds a lease", s.m.Index)
 }
 
-// appends reports whether the member, as leader, has appended an entry that satisfies such.
+// appends reports whether the member, as leader, has appended an entry for which such returns true.
 func (s *step) appends(such func(raft.Entry) bool) bool {
 	return s.after.Role == core.Leader && slices.ContainsFunc(s.out.Write.Entries,
 		func(e raft.Entry) bool { return e.Term == s.after.Term && such(e) })
@@ -113,8 +113,8 @@ func limited(e raft.Entry) bool {
 	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
 }
 
-// InEveryMajority reports whether every majority of the voters includes a voter that satisfies such. With an even
-// number of voters, half of them are enough.
+// InEveryMajority reports whether every majority of the voters includes a voter for which such returns true. With an
+// even number of voters, half of them are enough.
 func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }

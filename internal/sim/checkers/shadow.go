@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// slot is what a Shadow keeps of one entry.
+// slot is a Shadow's summary of one log entry.
 type slot struct {
 	term       raft.Term
 	kind       raft.EntryKind

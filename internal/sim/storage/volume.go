@@ -230,7 +230,7 @@ func (d *Disk) written(w *logmanager.Write) {
 	}
 }
 
-// Reclaim lets the store move groups and free segments, for as long as it wants to.
+// Reclaim lets the store copy groups' live entries forward and free old segments, until it has no more to do.
 func (v *Volume) Reclaim() {
 	env := v.env()
 	for steps, more := 0, true; more; steps++ {
