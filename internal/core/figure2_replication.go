@@ -468,7 +468,7 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 // learnCommit raises a follower's commit index to one that the leader has sent. The caller
 // guarantees that the log up to i is the leader's.
 func (c *Core) learnCommit(i raft.Index) {
-	invariant.Check(i <= c.verified, "a follower commits only what it has verified",
+	invariant.Check(i <= c.verified, "a follower commits only entries known to match the leader",
 		uint64(i), uint64(c.verified))
 	c.box.Learn(i)
 	if i := c.installing.Meta.Last.Index; c.installing.From != "" && i <= c.box.Commit() &&

@@ -172,7 +172,7 @@ func (c *Core) checkInvariants() {
 		"applied <= handed out <= committed", uint64(c.applied), uint64(c.dispatched), uint64(commit))
 	invariant.Check(commit <= last, "everything committed is in the log", uint64(commit), uint64(last))
 	invariant.Check(c.tail.Durable() <= last, "everything durable is in the log", uint64(last))
-	invariant.Check(c.verified <= last, "everything verified is in the log",
+	invariant.Check(c.verified <= last, "every entry known to match the leader is in the log",
 		uint64(c.verified), uint64(last))
 	invariant.Check((c.role == Leader) == (c.leader == c.o.ID), "a leader knows that it leads",
 		uint64(c.role))
@@ -180,7 +180,7 @@ func (c *Core) checkInvariants() {
 		"nothing waits for a leader that is not known", uint64(c.term()))
 	invariant.Check(c.tail.Last().Term <= c.term(), "no entry is of a later term than the member",
 		uint64(c.tail.Last().Term), uint64(c.term()))
-	invariant.Check(c.pendingBytes >= 0 && c.applyingBytes >= 0, "no byte is settled twice")
+	invariant.Check(c.pendingBytes >= 0 && c.applyingBytes >= 0, "the counts of pending and applying bytes are never negative")
 	invariant.Check(len(c.heldMessages) == 0 || c.tail.Seq() > c.tail.WrittenSeq(),
 		"a message is held only while its write is in flight", uint64(len(c.heldMessages)))
 	if c.role == Leader || c.role == Candidate {

@@ -44,7 +44,7 @@ const (
 	lifeBits         = 3
 )
 
-var errSuperseded = errors.New("this member has founded its group a second time")
+var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
 
 // life returns the life ID of this member's group, or 0 if it has none.
 func (c *Core) life() uint64 {

@@ -42,7 +42,7 @@ const defaultWitnessBytes = 4 << 30
 var (
 	errWitnessFull = fmt.Errorf("%w: the witness keeps as many entries as it may for a full voter "+
 		"that is down or behind; start or replace that voter", raft.ErrDiskFull)
-	errCannotSupply = errors.New("a voter needs entries or a state that only another member has")
+	errCannotSupply = errors.New("this leader has no state, and a voter needs entries or a snapshot that only another member can send")
 )
 
 // stateless reports whether this member has no state to serve calls from, or to pass on.

@@ -284,13 +284,13 @@ func (h *host) send(addr string, msg *raft.Message) {
 
 func (h *host) receiveHeartbeat(data []byte) {
 	c := h.s.first()
-	c.check(!h.sleepless, "codec", "m%d gets a beat, which it does not understand", h.index)
+	c.check(!h.sleepless, "codec", "m%d gets a Host heartbeat, which it does not understand", h.index)
 	switch {
 	case h.paused:
 		h.deferred = append(h.deferred, func() { h.receiveHeartbeat(data) })
 	case h.liveness != nil:
 		msg, err := transport.Decode(data)
-		c.check(err == nil, "codec", "decode a beat: %v", err)
+		c.check(err == nil, "codec", "decode a Host heartbeat: %v", err)
 		if b, ok := msg.Body.(*message.HostHeartbeat); ok {
 			h.noteHeartbeat(c.member(msg.From), b)
 		}

@@ -108,7 +108,7 @@ func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 		q.from.ID, now)
 	acked := min(matchOf(&s.before, q.from), matchOf(&s.after, q.from))
 	h.Check(q.last >= acked || !h.forgot(q.from.ID, q.from.Number), name,
-		"m%d counts the question of %s, which has acknowledged %d and was rolled back to %d", s.m.Index,
+		"m%d counts the read index request of %s, which has acknowledged %d and was rolled back to %d", s.m.Index,
 		q.from.ID, acked, q.last)
 	h.ReadsAtOnce++
 }

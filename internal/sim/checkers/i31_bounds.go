@@ -40,7 +40,7 @@ func (h *History) Remembers(m *Member, z core.Sizes) {
 		what     string
 		is, most int
 	}{
-		{"promises that wait for the disk", z.HeldMessages, 4*n + windows},
+		{"messages that wait for the disk", z.HeldMessages, 4*n + windows},
 		{"senders of commands", z.Senders, 2 * n},
 		{"addresses of peers", z.Addresses, 2 * n},
 		{"transfers of leadership", z.Handovers, n},

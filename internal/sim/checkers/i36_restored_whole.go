@@ -70,7 +70,7 @@ func (h *History) Unreadable(id uint64) {
 // Tried checks a trial restore. It must reject exactly the unreadable backups, and leave the state unchanged.
 func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
 	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
-		"m%d: the trial of restore %d has the wrong verdict: %v", m.Index, id, refusal)
+		"m%d: the trial of restore %d wrongly accepts or rejects the backup: %v", m.Index, id, refusal)
 	h.equivalent(m, applied, got)
 }
 

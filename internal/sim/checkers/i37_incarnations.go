@@ -22,10 +22,10 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 		now := h.member(p.ID).Durable.Hard.Incarnation
 		switch {
 		case !next.IsVoter(p.ID):
-			h.Check(is == 0, name, "m%d lists %s, which has no vote", m.Index, p.ID)
+			h.Check(is == 0, name, "m%d records an incarnation for %s, which has no vote", m.Index, p.ID)
 		case len(before.Incarnations) == 0 && is == 0: // the voter has not answered the first leader yet
 		case !before.IsVoter(p.ID) || len(before.Incarnations) == 0:
-			h.Check(is != 0, name, "m%d does not list %s", m.Index, p.ID)
+			h.Check(is != 0, name, "m%d records no incarnation for the new voter %s", m.Index, p.ID)
 		case was != is:
 			h.Check(was == 0 || is == 0 || Same(is, was), name,
 				"m%d replaces the directory of %s in a single step", m.Index, p.ID)

@@ -119,7 +119,7 @@ func (s *Machine) Snapshot() (fsm.Saver, error) {
 // CellName is the name of the i-th file of a snapshot.
 func CellName(i int) string { return fmt.Sprintf("cells/%d", i) }
 
-var errState = errors.New("sim: a snapshot of another form")
+var errState = errors.New("sim: the snapshot does not have the layout of the register state machine")
 
 // Restore implements fsm.StateMachine. An error may leave a part of the state replaced.
 func (s *Machine) Restore(r fsm.SnapshotReader) error {

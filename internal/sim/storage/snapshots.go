@@ -283,7 +283,7 @@ func (s *Snapshots) audit() {
 		err = snapshots.Verify(meta.Last)
 	}
 	env.check(!meta.Mark || env.Witness || s.database.Synced() >= meta.State, name,
-		"m%d: after a crash the state of mark %v is lost", env.Index, meta.Last)
+		"m%d: after a crash the database lacks the state of the metadata-only snapshot %v", env.Index, meta.Last)
 	env.check(err == nil && meta.Last.Index >= stored.Base.Index, name,
 		"m%d: after a crash the log begins after %v, the newest snapshot is at %v: %v", env.Index,
 		stored.Base, meta.Last, err)
