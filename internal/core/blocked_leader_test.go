@@ -119,7 +119,7 @@ func TestBlockedLeaderWhoseHeartbeatsAreLost(t *testing.T) {
 
 // Two members have the longest logs and come first in the configuration, and their entries don't
 // reach the other three. They must not take over from each other again and again.
-func TestBlockedLeadersMakeWayForOthers(t *testing.T) {
+func TestTwoBlockedLeadersLetAThirdMemberLead(t *testing.T) {
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	c.elect("a").propose("x")
 	c.settle()
@@ -214,7 +214,7 @@ func TestBlockedMemberDoesNotGetLeadershipBack(t *testing.T) {
 // The entries of the voter with the highest priority reach only a member that may not lead. So
 // after each attempt to hand over to it, the next leader needs that member to make way. Each
 // attempt must be short.
-func TestHandingOverInVainIsShort(t *testing.T) {
+func TestTransferToALeaderThatIsBlockedIsUndoneQuickly(t *testing.T) {
 	slow.Test(t)
 	c := prioritized(t, 9, 5, 5, raft.NeverLeader, 5)
 	c.pass(3 * testElection)

@@ -201,7 +201,7 @@ func TestMemberWithALostManifestDoesNotCountFormerVoters(t *testing.T) {
 }
 
 // The others can't win without its vote, and it can't give that.
-func TestMemberWithALostManifestLearnsTheVotersAndStandsIn(t *testing.T) {
+func TestMemberWithALostManifestBecomesInterimLeader(t *testing.T) {
 	for _, keepsOlder := range []bool{true, false} {
 		c, f := grownWithLostManifest(t, keepsOlder)
 		c.member("e").crash()

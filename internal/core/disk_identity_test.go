@@ -295,7 +295,7 @@ func TestReplacedMemberMayNameOtherPeers(t *testing.T) {
 
 // Both disks are replaced, and b has moved. The members get the list with its new address, so for a
 // they come from another group.
-func TestReplacedDisksWithAnotherListFoundNoGroup(t *testing.T) {
+func TestReplacedDisksWithOtherPeersBootstrapNoGroup(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	for _, m := range c.members {
 		m.startedWith(peers("a", "b", "c"))
@@ -548,7 +548,7 @@ func TestLateAnswerHidesNoOlderCopy(t *testing.T) {
 
 // Four voters need three. a and c are there, d is not, and b was rolled back: it is about
 // to get another number, which nobody could list if the change had begun.
-func TestForgetfulJoinerIsNotCounted(t *testing.T) {
+func TestRolledBackJoinerIsNotCounted(t *testing.T) {
 	c := newCluster(t, "a")
 	a := c.elect("a")
 	b := c.add("c", "d", "b")
@@ -581,7 +581,7 @@ func (m *member) moveTo(addr string) message.Edit {
 	return message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: m.id, Addr: addr}}}
 }
 
-func TestOldNumberStopsCountingAfterAMove(t *testing.T) {
+func TestOldIncarnationStopsCountingAfterAMove(t *testing.T) {
 	for _, ids := range [][]raft.PeerID{{"a", "b"}, {"a", "b", "c"}} {
 		c := newCluster(t, ids...)
 		a, b := c.elect("a"), c.member("b")
@@ -599,7 +599,7 @@ func TestOldNumberStopsCountingAfterAMove(t *testing.T) {
 	}
 }
 
-func TestMovedLeaderListsItsNumberOnceThatIsDurable(t *testing.T) {
+func TestMovedLeaderRecordsItsIncarnationOnceDurable(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	old := a.incarnation()
@@ -650,7 +650,7 @@ func TestMoveNeverCostsTheVote(t *testing.T) {
 	}
 }
 
-func TestMoveChangesNoNumberBesideAnOlderRelease(t *testing.T) {
+func TestMoveChangesNoIncarnationWithAnOlderRelease(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.lose = func(m *raft.Message) bool {
 		if m.From == "c" {
@@ -666,7 +666,7 @@ func TestMoveChangesNoNumberBesideAnOlderRelease(t *testing.T) {
 	require.Empty(t, a.configuration().Moved)
 }
 
-func TestOnlyASuccessorCountsInsteadOfTheListedNumber(t *testing.T) {
+func TestOnlyADerivedIncarnationCountsAsTheRecordedOne(t *testing.T) {
 	const listed = 0x1111_2222_3333_4444
 	conf := raft.Configuration{Incarnations: []raft.Incarnation{{ID: "a", Number: listed}}}
 	next, sibling := message.Successor(listed, 7), message.Successor(listed, 8)
@@ -677,7 +677,7 @@ func TestOnlyASuccessorCountsInsteadOfTheListedNumber(t *testing.T) {
 	require.False(t, conf.Counts("a", listed) || conf.Counts("a", sibling))
 }
 
-func TestFollowerLeavesACopyOfItsLeader(t *testing.T) {
+func TestFollowerStopsAnsweringACopyOfItsLeader(t *testing.T) {
 	first := raft.Configuration{Voters: peersOf("a", "b", "c")}
 	c := newClusterOf(t, func(o *Options) { o.Peers = first }, "a", "b", "c")
 	a, b := c.elect("a"), c.member("b")
@@ -739,7 +739,7 @@ func TestLateRejectionIsNotMistakenForALostLog(t *testing.T) {
 
 // A member may lead from an old copy of its directory, by the configuration before the one that
 // lists the new directory.
-func TestLeaderIsTakenOffTheListFirst(t *testing.T) {
+func TestLeadersOldIncarnationIsRemovedFirst(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	b := c.member("b")
 	b.crash()

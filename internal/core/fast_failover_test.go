@@ -43,7 +43,7 @@ func TestSilentLeaderIsSuspectedAndThenLost(t *testing.T) {
 	require.Equal(t, lost, d.state)
 }
 
-func TestDetectorGoesByTheLeadersPace(t *testing.T) {
+func TestDetectorUsesTheAnnouncedHeartbeatTiming(t *testing.T) {
 	for name, k := range map[string]struct{ interval, roundTrip, want time.Duration }{
 		"another region":      {100 * ms, 150 * ms, 750 * ms},
 		"rare heartbeats":     {250 * ms, 0, 750 * ms},
@@ -93,7 +93,7 @@ func TestPausedFollowerListensOnceMore(t *testing.T) {
 	require.True(t, d.tick(900*ms))
 }
 
-func TestResetExplainsOneSilence(t *testing.T) {
+func TestStreamResetExcusesOneSilence(t *testing.T) {
 	d := watching()
 	d.expectReconnect()
 	require.Equal(t, 1500*ms, d.deadline())
@@ -371,7 +371,7 @@ func TestBetterMemberGoesFirstOnce(t *testing.T) {
 	require.True(t, best.askedBy(line[1]), "the better member may be unable to win")
 }
 
-func TestMemberThatHasGivenWayKeepsWaiting(t *testing.T) {
+func TestPausedCandidateKeepsWaiting(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	line := c.inLine("a", "b", "c")
 	middle := line[1]
@@ -382,7 +382,7 @@ func TestMemberThatHasGivenWayKeepsWaiting(t *testing.T) {
 }
 
 // The member that it let go first has died, and the third one can't win.
-func TestMemberThatHasGivenWayHurriesForAShorterLog(t *testing.T) {
+func TestPausedCandidateAsksEarlyForAShorterLog(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	leader, behind := c.elect("a"), c.member("c")
 	c.pass(3 * testHeartbeat)
@@ -399,7 +399,7 @@ func TestMemberThatHasGivenWayHurriesForAShorterLog(t *testing.T) {
 	require.Equal(t, Leader, line[1].role)
 }
 
-func TestWorseMemberGivesWayAFewTimes(t *testing.T) {
+func TestWorseCandidatePausesOnlyAFewTimes(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	line := c.inLine("a", "b", "c")
 	worst := line[2]
@@ -414,7 +414,7 @@ func TestWorseMemberGivesWayAFewTimes(t *testing.T) {
 }
 
 // An operator may ask any member that runs, and is told of none that runs.
-func TestEveryRivalKnowsWhomTheFirstElectionAwaits(t *testing.T) {
+func TestEveryCandidateReportsTheMissingInitialVoters(t *testing.T) {
 	for late := range 2 {
 		for offset := range 10 {
 			c := boot(t, "a", "b", "c")
@@ -440,7 +440,7 @@ func TestEveryRivalKnowsWhomTheFirstElectionAwaits(t *testing.T) {
 }
 
 // The better member holds back its answer, and asks itself. So it does not keep anybody waiting.
-func TestRivalThatWentFirstIsNotAwaited(t *testing.T) {
+func TestBetterCandidateIsNotReportedAsMissing(t *testing.T) {
 	c := boot(t, "a", "b", "c")
 	c.member("c").crash()
 	line := c.inLine("a", "b")
@@ -454,7 +454,7 @@ func TestRivalThatWentFirstIsNotAwaited(t *testing.T) {
 }
 
 // a and b have lost their logs. c refuses them, and is restarted for a long time.
-func TestRefusalCountsAfterGivingWay(t *testing.T) {
+func TestBootstrapRefusalCountsWhileTheCandidateIsPaused(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(nil, "a", "b", "c")
 	c.elect("c").propose("x")
@@ -477,7 +477,7 @@ func TestRefusalCountsAfterGivingWay(t *testing.T) {
 }
 
 // The silent voters get their time once a majority agrees, however long two rivals were alone.
-func TestGivingWayDoesNotShortenTheFirstElection(t *testing.T) {
+func TestPausingDoesNotShortenTheBootstrapWait(t *testing.T) {
 	for alone := range 8 {
 		c := boot(t, "a", "b", "c", "d", "e")
 		line := c.inLine("a", "b", "c", "d", "e")

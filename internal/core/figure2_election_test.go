@@ -183,7 +183,7 @@ func TestGroupElectsWhenAMajorityIsThere(t *testing.T) {
 }
 
 // The last member to start lacks entries, so it can't win. The others must not wait for their time.
-func TestLastToStartMayBeBehind(t *testing.T) {
+func TestElectionIsPromptIfTheLastMemberToStartIsBehind(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.settle()

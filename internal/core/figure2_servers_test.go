@@ -120,7 +120,7 @@ func TestTimeMustNotGoBack(t *testing.T) {
 	require.Panics(t, func() { c.members[0].Tick(time.Millisecond) })
 }
 
-func TestAcceptanceRestsOnTheTerm(t *testing.T) {
+func TestAcknowledgementWaitsForTheDurableTerm(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) { o.Replication.BatchBytes = 40 }, "a", "b", "c", "l", "f")
 	made := func(term raft.Term, i raft.Index, d string) raft.Entry {
 		e, _ := raft.MakeEntry(nil, term, i, raft.EntryCommand, []byte(d))

@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestObjections(t *testing.T) {
+func TestVoteObjections(t *testing.T) {
 	last := raft.LogID{Term: 4, Index: 10}
 	for name, c := range map[string]struct {
 		change  func(*voteFacts, *voteRequest)

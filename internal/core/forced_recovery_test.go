@@ -358,7 +358,7 @@ func TestRecoveredGroupDoesNotBelieveTheOldSide(t *testing.T) {
 
 // A leader of an earlier release has dropped the note of the recovery. After an outage the lost
 // majority starts, and so does one recovered voter.
-func TestGivenUpVotersAreNotBelievedWithoutTheNote(t *testing.T) {
+func TestExcludedVotersAreRefusedWithoutARecoveryRecord(t *testing.T) {
 	c := recovered(t, 1, "a", "b", "c")
 	a := c.member("a")
 	c.add("d", "e")

@@ -23,7 +23,7 @@ func (c *cluster) startEmpty(ids ...raft.PeerID) {
 }
 
 // c has voted for the first leader and stored nothing of it. Then b loses its log while a is down.
-func TestEmptiedMemberDoesNotHelpToFoundAgain(t *testing.T) {
+func TestEmptiedMemberDoesNotHelpToBootstrapAgain(t *testing.T) {
 	for name, empty := range map[string]func(*cluster){
 		"no log":      func(c *cluster) { c.startEmpty("b") },
 		"first peers": func(c *cluster) { c.foundAnew(neverFounds, "b") },
@@ -51,7 +51,7 @@ func TestEmptiedMemberDoesNotHelpToFoundAgain(t *testing.T) {
 	}
 }
 
-func TestFoundingWithAnEmptyMemberWaitsForAllVoters(t *testing.T) {
+func TestBootstrapWithAnEmptyMemberWaitsForAllVoters(t *testing.T) {
 	for name, goOn := range map[string]func(*testing.T, *cluster){
 		"the last voter starts": func(_ *testing.T, c *cluster) { c.member("c").start() },
 		"a majority may found":  func(_ *testing.T, c *cluster) { c.foundAnew(nil, "b") },
@@ -154,7 +154,7 @@ func TestHungDiskDoesNotPreventTheFirstElection(t *testing.T) {
 
 // The first leader is gone for good before any other member has its first entry, after it came
 // back once.
-func TestGroupBeginsWithoutItsFirstLeader(t *testing.T) {
+func TestBootstrapSurvivesLosingTheFirstLeader(t *testing.T) {
 	c := boot(t, "a", "b", "c")
 	c.lose = func(m *raft.Message) bool {
 		b, entries := m.Body.(*message.AppendEntries)
@@ -191,7 +191,7 @@ func TestRefusalCanBeWithdrawn(t *testing.T) {
 // All agree to the first leader, but it is elected by two votes, because the third is late. It
 // crashes before its first entry is on its disk, and only the third voter has that entry. This
 // voter refuses all others, because its log is longer, so it must be able to lead.
-func TestGroupBeginsAlthoughItsFirstLeaderForgetsThat(t *testing.T) {
+func TestBootstrapSurvivesTheFirstLeaderLosingItsEntry(t *testing.T) {
 	c := boot(t, "a", "b", "c")
 	a := c.member("a")
 	c.lose = func(m *raft.Message) bool {

@@ -266,7 +266,7 @@ func TestLeaderDoesNotKeepSendingToAMemberAtItsBound(t *testing.T) {
 	require.Equal(t, a.index(), hung.index())
 }
 
-func TestShedKeepsEntriesOnlyForFollowersThatAnswer(t *testing.T) {
+func TestShedKeepsEntriesOnlyForResponsiveFollowers(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	a.SetRetention(c.now, Retention{TrailingEntries: 100})

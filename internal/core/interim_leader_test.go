@@ -12,7 +12,7 @@ import (
 )
 
 // Lag makes the election timer longer, and with it the time between two grants.
-func TestStandInOfAHostThatLags(t *testing.T) {
+func TestInterimLeaderIsElectedInAnOverloadedHost(t *testing.T) {
 	for _, lag := range []time.Duration{0, testElection / 2, 2 * testElection} {
 		h := newHosts(t, nil)
 		leader, others := h.roles()

@@ -248,7 +248,7 @@ func TestFollowersKnowHowFreshTheyAre(t *testing.T) {
 	require.Equal(t, was, b.fresh.At, "no quorum has answered since")
 }
 
-func TestTimeOfAnEarlierLifeIsNotFresh(t *testing.T) {
+func TestClockReadingFromBeforeARestartIsNotFresh(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.pass(5 * testHeartbeat)

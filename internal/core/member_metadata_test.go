@@ -70,7 +70,7 @@ func (m *member) name(diverged ...raft.PeerID) {
 	m.c.settle()
 }
 
-func TestFindingWithdrawsASnapshotThatWasOffered(t *testing.T) {
+func TestDivergenceWithdrawsAnOfferedSnapshot(t *testing.T) {
 	c, a := compacted(t)
 	require.Equal(t, "snapshot", a.Status().Peers[1].State)
 	a.name("a")

@@ -260,7 +260,7 @@ func TestJoinerIsContactedAtOnce(t *testing.T) {
 	require.Equal(t, []ReadReady{{ID: 1, Index: a.Status().Committed}}, a.reads)
 }
 
-func TestIfIndex(t *testing.T) {
+func TestIfIndexRefusesAStaleChange(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	c.add("d")
@@ -1131,7 +1131,7 @@ func TestVoteOfAnEmptyMemberDoesNotCount(t *testing.T) {
 	require.Equal(t, []string{"x"}, c.member("b").commands())
 }
 
-func TestToFollowIsToVote(t *testing.T) {
+func TestFollowingALeaderRecordsAVote(t *testing.T) {
 	// c votes for a, is removed, loses its disk, is added again and restarts, all in one term. Then
 	// another candidate of that term asks for its vote.
 	c := newCluster(t, "a", "b", "c")

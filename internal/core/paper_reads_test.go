@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestAnswerSettlesEarlierReadsOfItsKindOnly(t *testing.T) {
+func TestReadIndexReplyKeepsLeaseAndQuorumReadsApart(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) { o.LeaseReads = true }, "a", "b")
 	c.elect("a")
 	b := c.member("b")
@@ -180,7 +180,7 @@ func TestFollowerReadsAtOnceIfItIsAQuorumWithItsLeader(t *testing.T) {
 }
 
 // The change stops at a configuration that the leader has appended, and can't commit.
-func TestQuestionCountsByTheNewestConfiguration(t *testing.T) {
+func TestReadRequestCountsByTheNewestConfiguration(t *testing.T) {
 	for name, test := range map[string]struct {
 		to     []raft.PeerID
 		joint  bool
@@ -219,7 +219,7 @@ func TestQuestionCountsByTheNewestConfiguration(t *testing.T) {
 
 // c has voted for b, which has committed "y", and has forgotten that. It hears a again, and asks
 // before a has learned from any answer what has happened to c.
-func TestQuestionOfAForgetfulFollowerDoesNotCount(t *testing.T) {
+func TestReadRequestOfARolledBackFollowerDoesNotCount(t *testing.T) {
 	for name, forget := range map[string]func(a, f *member){
 		"older copy": func(_, _ *member) {},
 		"new disk that has caught up": func(a, f *member) {
@@ -253,7 +253,7 @@ func TestQuestionOfAForgetfulFollowerDoesNotCount(t *testing.T) {
 }
 
 // The new leader has "x", and does not know that it is committed.
-func TestQuestionWaitsForTheFirstCommitOfANewLeader(t *testing.T) {
+func TestReadRequestWaitsForTheFirstCommitOfANewLeader(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, b, f := c.elect("a"), c.member("b"), c.member("c")
 	c.lose = only[*message.Heartbeat]
@@ -274,7 +274,7 @@ func TestQuestionWaitsForTheFirstCommitOfANewLeader(t *testing.T) {
 
 // A question arrives late and twice, when the other two have a new leader. It was true of the read
 // that it was sent for, and confirms no other.
-func TestLateQuestionConfirmsNoLaterRead(t *testing.T) {
+func TestLateReadRequestConfirmsNoLaterRead(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, f := c.elect("a"), c.member("c")
 	c.pass(testHeartbeat)
@@ -368,7 +368,7 @@ func TestFollowerReadsWithoutWakingItsGroup(t *testing.T) {
 
 // A question and the answers to its round arrive once more, when the leader is deposed and has a
 // newer read.
-func TestRepeatedQuestionAndOldAnswersConfirmNothing(t *testing.T) {
+func TestRepeatedReadRequestAndOldRepliesConfirmNothing(t *testing.T) {
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	a, f := c.elect("a"), c.member("e")
 	c.pass(testHeartbeat)

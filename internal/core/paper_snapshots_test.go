@@ -165,7 +165,7 @@ func TestTrailingEntriesSpareASnapshot(t *testing.T) {
 }
 
 // Fewer large entries are kept than small ones.
-func TestTrailingBytesBoundTheTail(t *testing.T) {
+func TestTrailingBytesLimitTheTrailingEntries(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) {
 		o.TrailingEntries, o.TrailingBytes = 1000, 4<<20
 		o.MaxCommandBytes, o.MaxPendingBytes = 1<<20, 1<<30
@@ -261,7 +261,7 @@ func TestRestartedInstallIsNotAborted(t *testing.T) {
 
 // A mark is newer, but nobody can install it: the leader would have to save the whole state again,
 // and the follower to begin anew.
-func TestMarkDoesNotReplaceASnapshotBeingInstalled(t *testing.T) {
+func TestMetadataOnlySnapshotDoesNotReplaceAnInstall(t *testing.T) {
 	c, a := compacted(t)
 	f, first := c.member("c"), a.snap
 	mark := func() {

@@ -495,7 +495,7 @@ func TestChangeGoesOnAsSoonAsATransferHasFailed(t *testing.T) {
 }
 
 // Only the voter of the second highest priority reaches that of the highest.
-func TestPriorityBehindABridge(t *testing.T) {
+func TestHighestPriorityReachableByOnlyOneVoter(t *testing.T) {
 	slow.Test(t)
 	for _, priorities := range [][]int{
 		{0, 0, 0, 0, 0}, {10, 5, 0, 0, 0}, {10, 0, 0, 0, 0}, {10, 5, 5, 5, 5},

@@ -198,7 +198,7 @@ func TestRaisedPriorityMovesLeadership(t *testing.T) {
 	c.settled(voters("a", "c"))
 }
 
-func TestYieldingPausesAfterAFailure(t *testing.T) {
+func TestAutomaticTransferBacksOffAfterAFailure(t *testing.T) {
 	c := prioritized(t, 0, 9, 0)
 	c.lose = only[*message.TimeoutNow]
 	c.member("b").crash()
@@ -235,7 +235,7 @@ func TestLeaderWithoutRoomAsksOneVoterAfterTheOther(t *testing.T) {
 }
 
 // An operator wants the leader to stay, for instance to examine the voter of higher priority.
-func TestYieldingPausesAfterItWasCalledOff(t *testing.T) {
+func TestAutomaticTransferBacksOffAfterACancellation(t *testing.T) {
 	c := prioritized(t, 0, 10, 0)
 	c.lose = only[*message.TimeoutNow]
 	a := c.elect("a")

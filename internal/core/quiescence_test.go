@@ -256,7 +256,7 @@ func TestSleepingLeaderWithoutAQuorumStepsDown(t *testing.T) {
 	}
 }
 
-func TestLateOfferOfAStoppedLeaderHoldsNobody(t *testing.T) {
+func TestLateSleepOfferOfAStoppedLeaderDoesNotPreventAnElection(t *testing.T) {
 	h := newHosts(t, nil)
 	leader, _ := h.roles()
 	h.turn(leader).broadcast()

@@ -11,7 +11,7 @@ import (
 // A member founded the group alone. It is a learner by now, and its disk is replaced. The log that
 // it gets begins with a configuration in which it is the only voter. If it is cut off at that
 // point, or restarted, it must not believe that it leads.
-func TestScenarioFounderWithAnEmptyDisk(t *testing.T) {
+func TestScenarioEmptiedFirstVoterDoesNotLeadAlone(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		playIn(t, roomy(1, 1), func(c *Cluster) {
 			founder, other := c.elect(), c.members[1]
@@ -50,7 +50,7 @@ func TestScenarioFounderWithAnEmptyDisk(t *testing.T) {
 
 // The same member has got the configuration with which the group's first term began, in which it is
 // the only voter. Then there is another leader, and no voter that it could ask who that is.
-func TestScenarioFounderFollowsANewLeader(t *testing.T) {
+func TestScenarioEmptiedFirstVoterFollowsANewLeader(t *testing.T) {
 	playIn(t, roomy(1, 1), func(c *Cluster) {
 		founder, other := c.elect(), c.members[1]
 		c.elapse(c.swarm.Election)

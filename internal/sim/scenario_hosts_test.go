@@ -179,7 +179,7 @@ func TestScenarioHostsSleepBesideADeadOne(t *testing.T) {
 }
 
 // CockroachDB 51894: a machine was unreachable for a moment, and all groups woke at once.
-func TestScenarioHostsWakeAtAPace(t *testing.T) {
+func TestScenarioHostsWakeGroupsGradually(t *testing.T) {
 	slow.Test(t)
 	playOnHosts(t, calmHosts(80), func(s *site) {
 		h, first := s.hosts[0], 0
@@ -373,7 +373,7 @@ func TestScenarioHostsForgetAFullDisk(t *testing.T) {
 }
 
 // A follower on a hung disk can't vote, but must not send its reads to a former leader for long.
-func TestScenarioHostsDoubtOnAHungDisk(t *testing.T) {
+func TestScenarioHostsDropAFormerLeaderDespiteAHungDisk(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		l, m, _ := roles(s.first())
 		s.begin(hungDisk, m)
@@ -387,7 +387,7 @@ func TestScenarioHostsDoubtOnAHungDisk(t *testing.T) {
 
 // A host restarts, and gets a last heartbeat of a peer that then dies. That heartbeat has no
 // address.
-func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
+func TestScenarioHostsGetAHeartbeatWithoutAnAddress(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		l, m, _ := roles(s.first())
 		var last []byte
@@ -435,7 +435,7 @@ func TestScenarioHostsIgnoreAnOldHeartbeat(t *testing.T) {
 
 // A voter has elected the first leader, and stored none of its entries. Another is emptied while
 // that leader is down. The two are a majority, and must wait for it.
-func TestScenarioHostsFoundOnce(t *testing.T) {
+func TestScenarioHostsBootstrapOnce(t *testing.T) {
 	report(t, Run(Config{Swarm: calm(1), Script: func(c *Cluster) {
 		s := c.newSite(calmHosts(1))
 		g := s.first()

@@ -74,7 +74,7 @@ func TestScenarioFailoverWithLeases(t *testing.T) {
 
 // A leader is cut off, and its clock may be slower than those of the others. They elect another one
 // as soon as their promises end. By then the lease is over.
-func TestScenarioLeaseEndsFirst(t *testing.T) {
+func TestScenarioLeaseEndsBeforeTheNextElection(t *testing.T) {
 	playOften(t, leased(3, 0), func(c *Cluster) {
 		l := c.elect()
 		c.elapse(c.swarm.Election)
@@ -192,7 +192,7 @@ func TestScenarioBoundedStaleness(t *testing.T) {
 
 // All members have work that only the leader may do. Whatever happens to the leader, the next one
 // begins soon, and never before the work of the last one must have ended.
-func TestScenarioOneTenure(t *testing.T) {
+func TestScenarioLeaderOnlyWorkNeverOverlaps(t *testing.T) {
 	slow.Test(t)
 	w := leased(3, 0)
 	w.Leases.Reads, w.Leases.Work = 0, 1

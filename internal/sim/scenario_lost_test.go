@@ -64,7 +64,7 @@ func confirmsNoRead(t *testing.T, forget func(*Cluster, *member, *olderCopy)) {
 // Two of three voters found a group and acknowledge a write. One of them loses its disk, and the
 // third starts for the first time. These two are a majority, and must not found another group:
 // neither while the member that has the write refuses, nor while it restarts.
-func TestScenarioGroupBeginsOnce(t *testing.T) {
+func TestScenarioGroupBootstrapsOnce(t *testing.T) {
 	r := Run(Config{Swarm: calm(3), Script: func(c *Cluster) {
 		c.firing = true
 		late := c.members[2]
@@ -88,7 +88,7 @@ func TestScenarioGroupBeginsOnce(t *testing.T) {
 }
 
 // The first leader's entry reaches only the voter that has missed the election, and so has no vote.
-func TestScenarioOnlyAnUnlistedVoterHasTheFounding(t *testing.T) {
+func TestScenarioFirstEntryReachesOnlyAVoterWithoutAVote(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
 		late := c.members[2]
 		c.filter = func(from, to int, _ []byte) int {

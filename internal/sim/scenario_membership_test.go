@@ -117,7 +117,7 @@ func TestScenarioTruncatedConfiguration(t *testing.T) {
 
 // The newest configuration removes the only member that has it, and the configuration before still
 // needs the vote of that member. It must campaign all the same (thesis §4.2.2).
-func TestScenarioNeededThoughRemoved(t *testing.T) {
+func TestScenarioRemovedMemberMustStillCampaign(t *testing.T) {
 	playIn(t, roomy(2, 1), func(c *Cluster) {
 		l := c.elect()
 		c.elapse(c.swarm.Election)

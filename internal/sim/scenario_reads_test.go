@@ -31,7 +31,7 @@ func (c *Cluster) readUnanswered(f, leader *member) (atOnce bool) {
 }
 
 // A follower's question confirms its read, until an older copy of its directory is put back (I23).
-func TestScenarioQuestionOfAnOlderCopy(t *testing.T) {
+func TestScenarioReadRequestOfARolledBackFollower(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
 		l := c.elect()
 		c.elapse(c.swarm.Election)
@@ -47,7 +47,7 @@ func TestScenarioQuestionOfAnOlderCopy(t *testing.T) {
 
 // A follower has acknowledged nothing to its leader, so only its incarnation shows that it has lost
 // its disk (I23).
-func TestScenarioQuestionOfANewDirectory(t *testing.T) {
+func TestScenarioReadRequestOfAnEmptiedFollower(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
 		old := c.elect()
 		c.elapse(c.swarm.Election)

@@ -108,7 +108,7 @@ func TestScenarioRequestArrivesLate(t *testing.T) {
 // The first request for a change is delayed. The second is refused, because another change is in
 // progress. The leader restarts, leads again, and remembers neither. When the first request
 // arrives, the change is made. So the user must not have been told that it had no effect.
-func TestScenarioRefusedButStillOnItsWay(t *testing.T) {
+func TestScenarioRefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	playIn(t, roomy(3, 2), func(c *Cluster) {
 		a := c.elect()
 		c.elapse(c.swarm.Election)

@@ -38,7 +38,7 @@ func (s *site) writeEvery(pause time.Duration, g *Cluster, writes int) {
 
 // A write takes an append, a reply and the commit index for each follower. No follower misses the
 // rounds, so none asks for one.
-func TestScenarioHostsRestBetweenWrites(t *testing.T) {
+func TestScenarioHostsDeferRoundsBetweenWrites(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		const writes = 30
 		terms, rounds, others := s.terms(), 0, 0
@@ -67,7 +67,7 @@ func TestScenarioHostsRestBetweenWrites(t *testing.T) {
 }
 
 // No later write reveals that the last one was lost, so a round must.
-func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
+func TestScenarioHostsDeferRoundsAndLoseAnAppend(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
 		s.loses = func(msg *raft.Message) bool { return msg.To == m.ID && msg.Group != liveness.Group }
@@ -82,7 +82,7 @@ func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
 // moment. That must not look like the loss of the quorum. The followers suspect the leader
 // meanwhile, and might elect each other before it answers, so their requests to each other are
 // lost.
-func TestScenarioHostsRestThroughABlip(t *testing.T) {
+func TestScenarioHostsDeferRoundsThroughAShortOutage(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, terms := g.leader(), s.terms()
 		s.elapse(s.election * 3 / 2)
@@ -101,7 +101,7 @@ func TestScenarioHostsRestThroughABlip(t *testing.T) {
 }
 
 // A state machine hangs while the writes go on. The verdict comes as soon as it is promised.
-func TestScenarioHostsRestBesideAHungMachine(t *testing.T) {
+func TestScenarioHostsDeferRoundsWithAHungStateMachine(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
 		m.hang()
@@ -113,7 +113,7 @@ func TestScenarioHostsRestBesideAHungMachine(t *testing.T) {
 }
 
 // A follower can't ask for a comparison of the states without rounds.
-func TestScenarioHostsRestUntilAFollowerAsks(t *testing.T) {
+func TestScenarioHostsDeferRoundsUntilAFollowerAsks(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
 		last := l.Status.Last
@@ -125,7 +125,7 @@ func TestScenarioHostsRestUntilAFollowerAsks(t *testing.T) {
 }
 
 // A member that starts empty knows nobody, so its leader has to find it.
-func TestScenarioHostsRestUntilAHostIsBack(t *testing.T) {
+func TestScenarioHostsDeferRoundsUntilAHostIsBack(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
 		m.remove(never)
@@ -142,7 +142,7 @@ func TestScenarioHostsRestUntilAHostIsBack(t *testing.T) {
 }
 
 // The leader's last news of its successor is old, which does not mean that the successor lags.
-func TestScenarioHostsRestAndHandOver(t *testing.T) {
+func TestScenarioHostsDeferRoundsAndHandOver(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
 		s.writeEvery(s.election/10, g, 1)

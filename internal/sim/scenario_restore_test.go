@@ -126,7 +126,7 @@ func TestScenarioBadBackup(t *testing.T) {
 
 // The operator restores a backup of another program, while commands arrive. The member that tries
 // it has its state in memory or in a database, and may end in the trial. Nothing changes.
-func TestScenarioWrongFile(t *testing.T) {
+func TestScenarioBackupOfAnotherProgramChangesNothing(t *testing.T) {
 	slow.Test(t)
 	for i := range 6 {
 		w := calm(3)

@@ -11,7 +11,7 @@ import (
 
 // Messages take longer than a turn, so all members ask at once. They settle who goes first, and no
 // term is spent on a split vote.
-func TestScenarioRivalsOnSlowLinks(t *testing.T) {
+func TestScenarioNoSplitVoteOnSlowLinks(t *testing.T) {
 	slow.Test(t)
 	const starts = 20
 	w := calm(3)
@@ -35,7 +35,7 @@ func TestScenarioRivalsOnSlowLinks(t *testing.T) {
 
 // The same with every member up, so that two rivals could each get a quorum of pre-votes from the
 // others.
-func TestScenarioRivalsAmongFive(t *testing.T) {
+func TestScenarioNoSplitVoteAmongFive(t *testing.T) {
 	slow.Test(t)
 	const starts, splits = 40, 3
 	w := calm(5)
@@ -45,7 +45,7 @@ func TestScenarioRivalsAmongFive(t *testing.T) {
 
 // On slower links, a member often gives way to a better one and is then asked by a worse one. It
 // must keep waiting.
-func TestScenarioRivalInTheMiddle(t *testing.T) {
+func TestScenarioPausedCandidateKeepsWaiting(t *testing.T) {
 	slow.Test(t)
 	const starts, splits = 100, 10
 	w := calm(5)
@@ -72,7 +72,7 @@ func restartAll(t *testing.T, w *swarm.Swarm, starts, splits raft.Term) {
 
 // Only one member reaches a majority. It needs the pre-votes of two that can't win, and gets them
 // whether or not they have more merit.
-func TestScenarioBetterRivalCannotWin(t *testing.T) {
+func TestScenarioWorseCandidateWinsIfTheBetterCannot(t *testing.T) {
 	slow.Test(t)
 	for hub := range 3 {
 		play(t, 5, func(c *Cluster) {

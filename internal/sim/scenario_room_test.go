@@ -36,7 +36,7 @@ func TestScenarioHostsMakeRoom(t *testing.T) {
 
 // A quiet group has too many entries to be moved, and would keep them all. They hold the oldest
 // segment while another group fills the log, so its hosts ask it for a snapshot, and it sheds them.
-func TestScenarioHostsAskAQuietGroupToShed(t *testing.T) {
+func TestScenarioHostsAskAQuietGroupToCompact(t *testing.T) {
 	w := calmHosts(2)
 	for i := range w.Groups {
 		w.Groups[i].SegmentBytes, w.Groups[i].ValueBytes = 2048, 2048

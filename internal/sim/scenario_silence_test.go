@@ -106,7 +106,7 @@ func TestScenarioPausesGrow(t *testing.T) {
 }
 
 // A proxy resets the leader's connections, and new ones take long (I34).
-func TestScenarioResets(t *testing.T) {
+func TestScenarioConnectionResetsCauseNoElection(t *testing.T) {
 	electsAtMost(t, defaultTimes(3), 0, func(c *Cluster, l *member) {
 		for range 10 {
 			for _, i := range c.others(l.Index) {
@@ -141,7 +141,7 @@ func TestScenarioLargeCommandOnAThinLink(t *testing.T) {
 
 // One voter has a state machine that is far behind. The leader hands over to the other one,
 // whichever is first in line (I33).
-func TestScenarioSuccessorIsReady(t *testing.T) {
+func TestScenarioTransferAvoidsAReplayingVoter(t *testing.T) {
 	for i := range 2 {
 		electsAtMost(t, defaultTimes(3), 1, func(c *Cluster, l *member) {
 			behind, ready := c.but(l)[i], c.but(l)[1-i]

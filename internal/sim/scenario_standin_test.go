@@ -33,7 +33,7 @@ func (c *Cluster) onlyCandidate() (leader *member, others []*member) {
 
 // One change lets a member lead, and takes that from all others. They commit it and crash before
 // that member has it, so it does not campaign. One of them has to stand in (I33).
-func TestScenarioOnlyCandidateDoesNotKnow(t *testing.T) {
+func TestScenarioOnlyElectableVoterMissesItsPromotion(t *testing.T) {
 	for name, lets := range map[string]func(c *Cluster, l, heir *member) []message.Edit{
 		"it was a learner": func(c *Cluster, l, heir *member) []message.Edit {
 			c.change(l, edit(message.EditDemote, heir))
@@ -92,7 +92,7 @@ func leavesHeir(c *Cluster, l, heir *member, edits []message.Edit) {
 }
 
 // The only voter that may lead is started empty, and is not told who the others are.
-func TestScenarioOnlyCandidateIsEmpty(t *testing.T) {
+func TestScenarioOnlyElectableVoterIsEmpty(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
 		l, _ := c.onlyCandidate()
 		l.loseDisk(raft.Configuration{}, &episode{})
@@ -101,7 +101,7 @@ func TestScenarioOnlyCandidateIsEmpty(t *testing.T) {
 }
 
 // Nobody stands in for a voter that is down, nor for one that campaigns and lacks only a quorum.
-func TestScenarioNobodyStandsInWithoutNeed(t *testing.T) {
+func TestScenarioNoInterimLeaderWithoutNeed(t *testing.T) {
 	for _, candidateIsUp := range []bool{false, true} {
 		play(t, 5, func(c *Cluster) {
 			l, never := c.onlyCandidate()
@@ -119,7 +119,7 @@ func TestScenarioNobodyStandsInWithoutNeed(t *testing.T) {
 
 // The only voter that may lead lacks a quorum, and grants pre-votes between its campaigns. Then it
 // dies. When the others return, nobody stands in for it.
-func TestScenarioNobodyStandsInForTheDead(t *testing.T) {
+func TestScenarioNoInterimLeaderForADeadVoter(t *testing.T) {
 	slow.Test(t)
 	for lives := range 12 {
 		play(t, 5, func(c *Cluster) {

@@ -66,7 +66,7 @@ func TestScenarioDeposedLeaderFollowsANewVoter(t *testing.T) {
 }
 
 // A peer that is no member keeps claiming to lead a voter that has lost its leader.
-func TestScenarioStrangerClaimsToLead(t *testing.T) {
+func TestScenarioNonMemberClaimsToLead(t *testing.T) {
 	claim := func(c *Cluster, to *member) {
 		term, stranger := to.Status.Term, c.members[len(c.members)-1]
 		for range 50 {

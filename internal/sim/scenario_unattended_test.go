@@ -38,8 +38,8 @@ func runFleets(t *testing.T, seeds int, play func(mistakes.Env) map[string]int) 
 	return seen
 }
 
-// TestScenarioSeedsAgree has five or seven machines that expect three race to found a group.
-func TestScenarioSeedsAgree(t *testing.T) {
+// TestScenarioDiscoveryBootstrapsOneGroup has five or seven machines that expect three race to found a group.
+func TestScenarioDiscoveryBootstrapsOneGroup(t *testing.T) {
 	slow.Test(t)
 	runUnattended(t, 100, true)
 }

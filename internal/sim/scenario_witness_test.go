@@ -95,7 +95,7 @@ func (m *member) damageSnapshot() {
 
 // The leader is lost with writes that only the witness has, too. The witness has kept them through
 // its snapshots. It passes them on and hands over, and takes no command and no lease meanwhile.
-func TestScenarioWitnessBridges(t *testing.T) {
+func TestScenarioWitnessPassesOnEntriesAndHandsOver(t *testing.T) {
 	w := witnessed(2)
 	w.Leases, w.Limits.ClockDrift = swarm.Leases{On: true, Reads: 1<<5 - 1}, swarm.ClockDrift
 	playIn(t, w, func(c *Cluster) {
@@ -153,7 +153,7 @@ func TestScenarioWitnessAtItsLimit(t *testing.T) {
 
 // A witness that is at its limit restarts, and gets only heartbeats. So it can't learn what is
 // committed, and can drop nothing. The two full voters serve without it.
-func TestScenarioWitnessIsFullInVain(t *testing.T) {
+func TestScenarioWitnessWithoutEntriesBlocksNoWrites(t *testing.T) {
 	playIn(t, limited(2), func(c *Cluster) {
 		x := c.cast()
 		x.others[0].crash(true, never)
@@ -169,7 +169,7 @@ func TestScenarioWitnessIsFullInVain(t *testing.T) {
 
 // Two of three full voters are no majority beside a witness, but every majority has one of them.
 // So the witness keeps nothing for the third, and never reaches its limit.
-func TestScenarioWitnessBesideThree(t *testing.T) {
+func TestScenarioWitnessKeepsNothingWithThreeFullVoters(t *testing.T) {
 	playIn(t, limited(3), func(c *Cluster) {
 		x := c.cast()
 		x.others[0].crash(true, never)
@@ -239,7 +239,7 @@ func TestScenarioWitnessNeedsAFarVoter(t *testing.T) {
 }
 
 // A second witness is refused. It could skip entries that a majority has only on the first.
-func TestScenarioWitnessIsAlone(t *testing.T) {
+func TestScenarioWitnessCannotHaveASecond(t *testing.T) {
 	playIn(t, witnessed(3), func(c *Cluster) {
 		x := c.cast()
 		r := c.change(x.leader, add(x.spareWitness))
@@ -298,7 +298,7 @@ func (c *Cluster) leaveWitnessAhead(x cast, near, far *member) {
 
 // The witness leads a voter that needs a snapshot, and offers none: the voter is too far behind, or
 // its own snapshot is damaged.
-func TestScenarioWitnessOffersNothing(t *testing.T) {
+func TestScenarioWitnessOffersNoSnapshot(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		playIn(t, witnessed(4), func(c *Cluster) {
 			x := c.cast()
@@ -316,7 +316,7 @@ func TestScenarioWitnessOffersNothing(t *testing.T) {
 
 // The only voter that may lead loses its disk, and needs a snapshot. The witness brings the other,
 // which has the priority NeverLeader, up to date, and gives way to it.
-func TestScenarioWitnessGivesWay(t *testing.T) {
+func TestScenarioWitnessStepsDownForAFullVoter(t *testing.T) {
 	playIn(t, witnessed(2), func(c *Cluster) {
 		x := c.cast()
 		late := x.others[0]
@@ -333,7 +333,7 @@ func TestScenarioWitnessGivesWay(t *testing.T) {
 
 // A leader has lost its state, and its log does not reach back to the other full voter's. It gives
 // way to the witness, whose log does.
-func TestScenarioWitnessHasMore(t *testing.T) {
+func TestScenarioWitnessReplacesALeaderWithoutState(t *testing.T) {
 	playIn(t, witnessed(2), func(c *Cluster) {
 		x := c.cast()
 		late := x.others[0]
@@ -420,7 +420,7 @@ func TestScenarioWitnessAfterARecovery(t *testing.T) {
 }
 
 // Versions are rolled out, and states are compared, in a group whose witness has neither.
-func TestScenarioWitnessAmidPrograms(t *testing.T) {
+func TestScenarioWitnessDuringVersionRollouts(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(max(*programsFlag, 4)) {
 		r := Run(Config{Seed: *fromFlag + seed, Script: func(c *Cluster) {

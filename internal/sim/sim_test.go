@@ -380,7 +380,7 @@ func TestSilentClasses(t *testing.T) {
 	require.Equal(t, []swarm.Class{swarm.WriteError}, s.silent())
 }
 
-func TestShrinkingIsBoundedInAll(t *testing.T) {
+func TestShrinkingHasATotalBudget(t *testing.T) {
 	slow.Test(t)
 	failures := []*record.Failure{{Seed: 1, Invariant: "none"}, {Seed: 2, Invariant: "none"}}
 	require.Equal(t, 2, shrinkAll(t, failures, time.Minute))

@@ -11,7 +11,7 @@ import (
 
 // Behind a proxy, the address that a process names for itself can't be dialed. The link stays up
 // for a moment all the same, so support may begin before it has gone down, or after.
-func TestSupportCorrectsTheAddressThatAPeerHasNamed(t *testing.T) {
+func TestGroupAddressOverridesAPeersOwnAddress(t *testing.T) {
 	for _, downFirst := range []bool{false, true} {
 		w := newPair(1)
 		w.a.members[0].SetWatches(nil)

@@ -222,7 +222,7 @@ func TestOneEndedMemberWakesOnlyItsGroup(t *testing.T) {
 	require.Empty(t, w.b.woken)
 }
 
-func TestAllSupportThatThePeerLacksIsRechecked(t *testing.T) {
+func TestGroupsMissingFromThePeersDigestAreRechecked(t *testing.T) {
 	w := newPair(2000)
 	for _, l := range w.b.members[:1000] {
 		l.SetWatches([]Watch{{"a", 2, "a"}})
@@ -244,7 +244,7 @@ func TestRestartIsNoticedAndOldHeartbeatsAreNot(t *testing.T) {
 	require.True(t, w.link().Live(3))
 }
 
-func TestStrangersAreBoundedAndForgotten(t *testing.T) {
+func TestUnknownPeersAreBoundedAndForgotten(t *testing.T) {
 	w := newPair(1)
 	for i := range maxPeers + 10 {
 		w.a.Receive(w.now, raft.Message{
