@@ -61,7 +61,7 @@ func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
 func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
 	var value V
 	before := m.table.Stored(&key)
-	m.table.GetUnwatched(&key, &value) // if change fails, its copy is dropped on purpose
+	m.table.Peek(&key, &value) // if change fails, its copy is dropped on purpose
 	if err := change(&value); err != nil {
 		return err
 	}

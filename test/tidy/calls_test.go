@@ -33,6 +33,8 @@ var mayPanic = allowance{
 	"typed/internal/pack/table.go:Table.checkWrite": "a query's mistake, which reaches its caller",
 	"rafttest/text.go:textWriter.value":             "passes on what is no fault of memory",
 	"typed/command.go:CommandOf.Encode":             "it says so; Do returns the error",
+	"typed/rollback_copy.go:copier.detach":          "it counts as a panic of the command, which a trial finds",
+	"typed/rollback_copy.go:remarshal":              "it counts as a panic of the command, which a trial finds",
 	"typed/machine.go:machine.Apply":                "Apply can't say otherwise that it did nothing",
 }
 

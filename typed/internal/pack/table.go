@@ -59,14 +59,14 @@ func (t *Table) Len() int {
 
 // Get decodes the value of a key into value, which is zero.
 func (t *Table) Get(key, value any) (ok bool) {
-	if ok = t.GetUnwatched(key, value); ok {
+	if ok = t.Peek(key, value); ok {
 		t.report(key, value, false)
 	}
 	return ok
 }
 
-// GetUnwatched is Get, but a [Watcher] does not learn of it.
-func (t *Table) GetUnwatched(key, value any) (ok bool) {
+// Peek is Get, but a [Watcher] does not learn of it.
+func (t *Table) Peek(key, value any) (ok bool) {
 	if t.tree == nil {
 		return false
 	}

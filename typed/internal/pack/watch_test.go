@@ -18,7 +18,7 @@ func TestAWatcherSeesWhatSharesMemoryWithTheCaller(t *testing.T) {
 	var read, unwatched []int
 	table.Set(&key, &stored)
 	table.Get(&key, &read)
-	table.GetUnwatched(&key, &unwatched)
+	table.Peek(&key, &unwatched)
 	table.Delete(&key)
 
 	stored[0], read[0] = 2, 3
