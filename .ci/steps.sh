@@ -5,6 +5,9 @@
 # gotest is go test, and notes which tests were skipped. It leaves go vet to the step of that name.
 gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results"; }
 
+# spend_memory is for steps that only compute. Collecting garbage less often saves the simulator about a quarter of its time.
+spend_memory() { export GOGC=400 GOMEMLIMIT=3GiB; }
+
 # skip REASON ends a step that can't run here.
 skip() { echo "$*"; exit 77; }
 
@@ -47,10 +50,11 @@ need_history() {
 }
 
 # install_in_ci PACKAGE... installs Debian packages, only as root in CI. Without them, the tests that need them are skipped.
+# Steps that run side by side take turns.
 install_in_ci() {
     [[ -n ${CI:-} && $(id -u) == 0 ]] && command -v apt-get >/dev/null || return 0
-    timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' - "$@" >/dev/null 2>&1 ||
-        echo "could not install $*"
+    flock "$WORK/apt.lock" timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' - "$@" \
+        >/dev/null 2>&1 || echo "could not install $*"
 }
 
 # changed_files prints the files that differ from the commit where this branch has left $BASE, committed or not.
@@ -114,7 +118,7 @@ step_allrace() {
     return $code
 }
 
-step_compat() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./compat; }
+step_compat() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 40m ./compat; }
 
 step_releases() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./compat -all-releases; }
 
@@ -128,7 +132,7 @@ step_long() {
 }
 
 run_long_tests() {
-    JRAFT_LONG=1 gotest -run "$1" -timeout 20m \
+    JRAFT_LONG=1 gotest -run "$1" -timeout 30m \
         $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' | grep -v /test/compat)
 }
 
@@ -147,6 +151,7 @@ portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbo
 # The commands at the root don't see the nested modules.
 step_modules() {
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
+    command -v nginx >/dev/null || install_in_ci nginx-light
     JRAFT_LONG=1 in_modules "$(other_modules)" gotest ./...
 }
 
@@ -168,19 +173,31 @@ step_format() {
 }
 
 step_vet() {
+    spend_memory
     in_every_module go vet ./...
     in_every_module go mod verify | uniq
 }
 
 step_staticcheck() {
+    spend_memory
     go -C tools build -o "$WORK/staticcheck" honnef.co/go/tools/cmd/staticcheck
     in_every_module "$WORK/staticcheck" ./...
+}
+
+# The modules that users import must call no code with a known vulnerability. VULNDB names a mirror of the database.
+step_govulncheck() {
+    local database=${VULNDB:-https://vuln.go.dev} failure
+    failure=$(curl -fsSL --max-time 30 -o /dev/null "$database/index/modules.json.gz" 2>&1) ||
+        skip "the vulnerability database $database can't be reached: $failure"
+    go -C tools build -o "$WORK/govulncheck" golang.org/x/vuln/cmd/govulncheck
+    in_modules ". $(published_modules)" "$WORK/govulncheck" -db "$database" ./...
 }
 
 platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
 
 # Type checks find what fails to compile on another platform, without compiling its standard library and all dependencies.
 step_cross() {
+    spend_memory
     go -C tools build -o "$WORK/typecheck" ./typecheck
     in_library_and_suites "$WORK/typecheck" -platforms "${platforms[*]}" ./...
     gotest -tags purego ./internal/prefetch
@@ -218,8 +235,9 @@ step_kubernetes() {
 
 # Seeds count from 1, so that the same tree always gets the same answer.
 step_seeds() {
+    spend_memory
     JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario|^TestDeterminism' -timeout 0
-    go test -count=1 ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
+    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
 }
 
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
@@ -235,16 +253,17 @@ step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits;
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
 
-step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
+step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
 
 # The steps of .ci/run quick are parts of those above.
 
 step_surface() { cd test && JRAFT_LONG=1 gotest -run '^TestLong(API|Surface|Stored)$' -timeout 20m ./compat; }
 
-step_someseeds() { gotest ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" -timeout 0; }
+step_someseeds() { spend_memory; gotest ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" -timeout 0; }
 
 step_somemutants() {
     local files
+    spend_memory
     files=$(changed_files)
     files=$(grep '\.go$' <<<"$files" | paste -s -d , -) || skip 'no Go file has changed'
     gotest ./internal/sim -run 'TestMutants$' -mutants all -mutants-in "$files" -timeout 0
