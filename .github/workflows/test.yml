@@ -14,25 +14,8 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  quick:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90 # more than the budget of .ci/run, so that its summary is printed
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0 # test/compat builds the releases from the history
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: 1.26.x
-          cache-dependency-path: '**/go.sum'
-      - run: .ci/run quick
-        env:
-          # Some steps check only what differs from BASE: the commit before a push, or else the
-          # target branch. A first or forced push has no such commit.
-          BASE: >-
-            ${{ !github.event.created && !github.event.forced && github.event_name == 'push'
-            && github.event.before || format('origin/{0}', github.base_ref || 'main') }}
+  linux:
+    uses: ./.github/workflows/steps.yml
 
   short:
     strategy:
@@ -40,7 +23,7 @@ jobs:
       matrix:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
@@ -48,6 +31,20 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
+          cache-dependency-path: '**/go.sum'
       # The tests sync real files, which can take much longer than on Linux.
-      - run: go test -short -run . -timeout 40m ./... && go -C test test -short -run . -timeout 40m ./...
+      - run: go test -short -run . -timeout 40m ./...
         shell: bash
+      - run: go -C test test -short -run . -timeout 40m ./...
+        if: ${{ !cancelled() }}
+        shell: bash
+
+  # Require this one check in the branch's protection. Its name stays the same when steps are added.
+  passed:
+    needs: [linux, short]
+    if: ${{ always() }} # GitHub counts a skipped job as passed
+    runs-on: ubuntu-latest
+    steps:
+      - run: test "$RESULTS" = 'success success'
+        env:
+          RESULTS: ${{ join(needs.*.result, ' ') }}
