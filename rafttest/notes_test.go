@@ -254,7 +254,7 @@ func TestSimulateReportsSlips(t *testing.T) {
 		machine, commands := newHotel(f)
 		anyCommand := rafttest.WithCommands(func(r *rand.Rand) []byte { return commands[r.IntN(len(commands))] })
 		var notes noting
-		require.Empty(t, rafttest.SimulatedWithLog(t, notes.Log, 2, machine, anyCommand))
+		require.Empty(t, rafttest.SimulatedWithLog(t, notes.Log, 1, machine, anyCommand))
 		require.Equal(t, 1, strings.Count(notes.lines, want), notes.lines)
 
 		failure := rafttest.Simulated(t, 1, machine, anyCommand, rafttest.WithStrictChecks())

@@ -56,7 +56,10 @@ func anySale(r *rand.Rand) []byte { return sell.Encode([]int{r.IntN(40), r.IntN(
 func onlyWholeSales() rafttest.Model {
 	sold := map[int]bool{}
 	return func(e raft.Entry, result any) error {
-		seats, _ := sell.Decode(e.Data)
+		seats, isSale := sell.Decode(e.Data)
+		if !isSale {
+			return nil
+		}
 		free := seats[0] != seats[1] && !sold[seats[0]] && !sold[seats[1]]
 		if free {
 			sold[seats[0]], sold[seats[1]] = true, true

@@ -29,6 +29,9 @@ type Atomic interface {
 type Spoiler struct {
 	Item   int
 	Panics bool
+	// Race, unless it is 0, is shared by two commands that are sent at once. The first to be applied succeeds, and adds
+	// no item. So the other one usually passes its trial, and fails only when it is committed.
+	Race int
 }
 
 // ErrSpoiled is the error of that command.
@@ -39,6 +42,10 @@ const buckets = 4
 
 // Spoil adds an item, damages what was there before, and then returns an error or panics.
 func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
+	if s.Race != 0 && s.Race != l.Race {
+		l.Race = s.Race
+		return struct{}{}, nil
+	}
 	if len(l.Items) > 0 {
 		l.Items[0] = s.Item
 	}
@@ -65,40 +72,47 @@ func (l *Ledger) Audit(struct{}) (Audit, error) {
 	return Audit{l.Items, maps.Collect(l.Sums.All()), len(l.Rung), latest(l.Last).Number}, nil
 }
 
-// keepSpoiling is a client whose commands all fail. It is slow enough to let groups fall asleep.
+// keepSpoiling is a client whose commands fail. It is slow enough to let groups fall asleep.
 func (r *run) keepSpoiling(ctx context.Context, d dice) {
-	for ; ctx.Err() == nil; r.pause(d.upTo(4 * time.Second)) {
+	for round := 0; ctx.Err() == nil; r.pause(d.upTo(4 * time.Second)) {
+		round++
 		name, m, auditor := pick(d, names), r.anywhere(d), r.anywhere(d)
 		if r.target != nil && d.oneIn(3) {
 			name = r.target.alias
 		}
-		panics, key, mode := d.oneIn(2), d.oneIn(3), pick(d, []node.ReadMode{node.ReadIndex, node.Stale})
-		if m != nil {
+		spoilers := pick(d, [][]Spoiler{{{}}, {{Panics: true}}, {{Race: round}, {Race: round}}})
+		key, mode := d.oneIn(3), pick(d, []node.ReadMode{node.ReadIndex, node.Stale})
+		if m == nil {
+			continue
+		}
+		for _, s := range spoilers {
 			r.spawn(func() {
-				r.spoil(name, m, panics, key)
+				r.spoil(name, m, s, key)
 				r.audit(name, auditor, mode)
 			})
 		}
 	}
 }
 
-func (r *run) spoil(name raft.GroupID, m *machine, panics, key bool) {
+func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
 	// The call is in no record, because it may change no answer. Its item is known, so that it is recognized anywhere.
 	c := &call{kind: spoiling, name: name, via: m.ID, began: r.now(), ended: never, item: len(r.judge.writes) + 1}
-	r.judge.writes[c.item] = c
+	r.judge.writes[c.item], s.Item = c, c.item
 	var err error
-	r.unlocked(func() { err = r.system.(Atomic).Spoil(ctx, m.ID, name, Spoiler{c.item, panics}, key) })
+	r.unlocked(func() { err = r.system.(Atomic).Spoil(ctx, m.ID, name, s, key) })
 	c.ended, c.err = r.now(), err
 	switch {
-	case err == nil:
+	case err == nil && s.Race == 0:
 		r.failf(failuresChangeNothing, "%v has not failed", c)
-	case panics && raft.OutcomeOf(err) == raft.Committed:
+	case s.Panics && raft.OutcomeOf(err) == raft.Committed:
 		r.failf(failuresChangeNothing, "%v would panic, and is in the log", c)
+	case errors.Is(err, typed.ErrRefused) && s.Race != 0:
+		r.Counts["commands that lost a race"]++
 	case errors.Is(err, typed.ErrRefused):
 		r.Counts["commands that failed halfway"]++
-	case panics && strings.Contains(err.Error(), ErrSpoiled.Error()):
+	case s.Panics && strings.Contains(err.Error(), ErrSpoiled.Error()):
 		r.Counts["commands that would panic"]++
 	}
 }

@@ -16,6 +16,7 @@ type Ledger struct {
 	Pending []Event             `codec:",small"` // the items whose alarms have yet to ring, the earliest first
 	Rung    []int               `codec:",small"`
 	Sums    typed.Map[int, int] // of the items, by their remainder; see check_atomic.go
+	Race    int                 // the latest Spoiler.Race
 	Last    [2]Event            // of each key
 	Events  typed.Log[Event]
 }
