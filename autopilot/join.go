@@ -331,7 +331,7 @@ func (j *joiner) Receive([]raft.Message) {}
 func (j *joiner) Serve(_ context.Context, r *transport.Request) ([]byte, func(), error) {
 	c, err := discovery.Decode[discovery.Card](r.Body)
 	if err == nil && c.ID != r.From {
-		err = fmt.Errorf("%w: %s speaks for %s", raft.ErrNotAllowed, r.From, c.ID)
+		err = fmt.Errorf("%w: %s has sent a join request in the name of %s", raft.ErrNotAllowed, r.From, c.ID)
 	}
 	if err == nil {
 		c, err = j.answer(c)

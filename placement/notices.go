@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-var errNoNotices = errors.New("all processes that answer run a release that can't store that; " +
+var errNoNotices = errors.New("all processes that answer run a release that can't store drains and deletions; " +
 	"upgrade them first")
 
 // addNotices merges deletion and drain records into the set that this survey uses.

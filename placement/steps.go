@@ -50,7 +50,7 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	case balance.StepAddress:
 		return j.readdress(ctx, g, s.To)
 	}
-	return false, errors.New("unknown kind of step")
+	return false, fmt.Errorf("unknown kind of step %q", s.Kind)
 }
 
 // move adds the target as a learner, lets it catch up, swaps it for the source in one joint change,

@@ -204,7 +204,7 @@ func checkSize(data []byte) error {
 		lists.Moved, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed, lists.Schemas,
 	} {
 		if n := listLength(list); n > 2*MaxMembers {
-			return fmt.Errorf("it has notes about %d members, the limit is %d", n, 2*MaxMembers)
+			return fmt.Errorf("it has metadata about %d members, the limit is %d", n, 2*MaxMembers)
 		}
 	}
 	return nil

@@ -152,11 +152,11 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 	case r.Op != OpChangePeers && r.Op != OpTransfer:
 		return AdminRequest{}, corrupt("unknown operation %d", w.Op)
 	case n > adminMaxNamed:
-		return AdminRequest{}, corrupt("%d edits and peers", n)
+		return AdminRequest{}, corrupt("too many edits and peers: %d", n)
 	case w.IfIndex >= adminMaxNumber:
-		return AdminRequest{}, corrupt("index %d", w.IfIndex)
+		return AdminRequest{}, corrupt("invalid configuration index %d", w.IfIndex)
 	case w.Patience < 0 || w.Patience > adminMaxPatience.Milliseconds():
-		return AdminRequest{}, corrupt("patience of %d ms", w.Patience)
+		return AdminRequest{}, corrupt("invalid timeout of %d ms", w.Patience)
 	}
 	if err := validTo(r.To); err != nil {
 		return AdminRequest{}, corrupt("%v", err)
@@ -203,7 +203,7 @@ func DecodeAdminReply(b []byte) (AdminReply, error) {
 		return AdminReply{}, err
 	}
 	if n := len(w.Errors); n > adminMaxErrors || n > 0 && w.Text == "" || w.Index >= adminMaxNumber {
-		return AdminReply{}, corrupt("%d errors, a text of %d bytes, index %d", n, len(w.Text), w.Index)
+		return AdminReply{}, corrupt("invalid reply with %d errors, a text of %d bytes, index %d", n, len(w.Text), w.Index)
 	}
 	r := AdminReply{Pending: w.Pending, Known: w.Known, To: raft.PeerID(w.To), Unknown: w.Unknown}
 	if w.Text != "" {
@@ -311,7 +311,7 @@ func open(magic string, b []byte, w any) error {
 			"release on both", v, adminVersion)
 	}
 	if len(b) > adminMaxBytes {
-		return corrupt("%d bytes", len(b))
+		return corrupt("the message is too large: %d bytes", len(b))
 	}
 	body = bytes.Clone(body[adminHeadBytes:]) // the decoded value may refer to it
 	return decodeMap(body, w)
@@ -329,7 +329,7 @@ func decodeMap(body []byte, w any) error {
 		return corrupt("%v", err)
 	}
 	if n := countContainers(all); n > adminMaxLists {
-		return corrupt("%d lists and maps", n)
+		return corrupt("too many lists and maps: %d", n)
 	}
 	if again, err := encode(all); err != nil || !bytes.Equal(again, body) {
 		return corrupt("%d bytes in an encoding that no member writes", len(body))

@@ -76,7 +76,7 @@ func DecodeSession(b []byte) (Session, error) {
 		}
 	case SessionCommand:
 		if s.Answered >= s.Number {
-			return Session{}, fmt.Errorf("%w: session command %d comes with answers up to %d",
+			return Session{}, fmt.Errorf("%w: session command %d claims that the commands up to %d are answered",
 				raft.ErrCorrupt, s.Number, s.Answered)
 		}
 	default:

@@ -27,7 +27,7 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 	missed, refusals := r.announce(ctx, &c, records)
 	begun := len(missed) < len(c.Members())-1 || r.Deleted()
 	if !begun && anyMajority(&c, missed) {
-		return r.Wrap(op, raft.Unknown, fmt.Errorf("no other member has confirmed it: %w", refusals))
+		return r.Wrap(op, raft.Unknown, fmt.Errorf("no other member has confirmed the deletion: %w", refusals))
 	}
 	err := h.record(records)
 	if err != nil && !begun {
@@ -63,7 +63,7 @@ func (r *Replica) checkDeletion(ctx context.Context) error {
 	case !c.IsVoter(r.opts.ID):
 		return fmt.Errorf("%w: only a voter can delete its group", raft.ErrNotAllowed)
 	case c.Life == 0:
-		return fmt.Errorf("%w: the group has no life yet; upgrade all its members", errors.ErrUnsupported)
+		return fmt.Errorf("%w: the group has no life yet (the random ID that a deletion needs); upgrade all its members", errors.ErrUnsupported)
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (h *Host) exchange(
 func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind != transport.AdminRequest || len(r.Body) == 0 ||
 		r.Body[0] != askNotices && r.Body[0] != tellNotices {
-		return nil, nil, errors.New("unknown request")
+		return nil, nil, errors.New("unknown request: Hosts only exchange requests about deleted groups")
 	}
 	named, err := notice.Decode(r.Body[1:])
 	if err == nil && r.Body[0] == tellNotices {

@@ -58,7 +58,7 @@ func (h *Host) record(records notice.Board) error {
 		return nil
 	}
 	if err := h.dataDir().SaveNotices(after); err != nil {
-		return fmt.Errorf("store the notices: %w", err)
+		return fmt.Errorf("store the records of deleted groups and drained processes: %w", err)
 	}
 	h.notices.stored.Store(&after)
 	h.markDirty()

@@ -53,7 +53,7 @@ const whySuperseded = "this member has bootstrapped a group alone, and has stopp
 func (r *Replica) whyUnknownPeerIsRefused() string {
 	const what = "it refuses a peer that none of the voters it knows has confirmed"
 	if !r.opts.StrictMembership {
-		return what + ", and will believe it unless they answer soon"
+		return what + ", and will accept that peer as a voter unless they answer soon"
 	}
 	return what + ". If the voters have changed while it was away, restart it with today's voters " +
 		"in Options.Peers, or without Options.StrictMembership"

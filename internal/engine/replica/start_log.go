@@ -87,7 +87,7 @@ func (o *Options) newIncarnation() uint64 {
 // checkIncarnation rejects a data directory whose vote would not count in a group with members of another Raft library.
 func (o *Options) checkIncarnation(n uint64) error {
 	if f := o.foreign(); f != nil && n != message.ForeignIncarnation {
-		return fmt.Errorf("raft: %w: %s was begun in a group without members of %s; this member has to "+
+		return fmt.Errorf("raft: %w: the data directory %s was created in a group without members of %s; this member has to "+
 			"join their group with an empty directory", raft.ErrWrongCluster, o.Dir, f.Library())
 	}
 	return nil

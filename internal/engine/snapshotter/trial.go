@@ -146,7 +146,7 @@ func (s *Snapshotter) awaitReaders(c *candidate) bool {
 		}
 	}
 	c.retries++
-	s.log.Info("raft: a Query still runs, so the backup is tried later")
+	s.log.Info("raft: the trial restore of a backup is postponed, because a Query is still running")
 	return false
 }
 

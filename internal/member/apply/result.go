@@ -173,7 +173,7 @@ func (r *result) value() (any, error) {
 		}
 		return value, nil
 	}
-	return nil, fmt.Errorf("%w: kind %d with %d bytes", ErrNoResult, kind, len(b))
+	return nil, fmt.Errorf("%w: can't decode a stored result of kind %d with %d bytes", ErrNoResult, kind, len(b))
 }
 
 // encodeGob fails for a type that the user has not registered with gob.

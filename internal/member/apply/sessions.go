@@ -117,7 +117,7 @@ func (t *sessions) take(c *message.Session) *settled {
 	sum := raft.Checksum(c.Command)
 	switch {
 	case found && s.answers[i].sum != sum:
-		return refused(raft.NotAppended, "%w: its command %d was another one", raft.ErrSessionExpired,
+		return refused(raft.NotAppended, "%w: command %d of the session was sent before with different data", raft.ErrSessionExpired,
 			c.Number)
 	case found:
 		return s.answers[i].again()
@@ -125,7 +125,7 @@ func (t *sessions) take(c *message.Session) *settled {
 		return refused(raft.Unknown, "%w: command %d came after a later one, which said that all before "+
 			"it were answered; send one after the other", raft.ErrSessionExpired, c.Number)
 	case c.Number-s.answered > SessionWindow:
-		return refused(raft.NotAppended, "%w: command %d, although %d has no answer",
+		return refused(raft.NotAppended, "%w: command %d of the session is too far ahead, because command %d has no answer",
 			raft.ErrBusy, c.Number, s.answered+1)
 	}
 	s.answers = slices.Insert(s.answers, i, answer{number: c.Number, sum: sum})
