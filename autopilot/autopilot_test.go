@@ -218,7 +218,7 @@ func TestAllAddressesOfANameMustAgree(t *testing.T) {
 	})
 }
 
-func TestEmptySeedsFoundNothingIfForbidden(t *testing.T) {
+func TestEmptySeedsDoNotBootstrapIfForbidden(t *testing.T) {
 	inSite(t, func(s *site) {
 		s.template.Bootstrap = node.BootstrapNever
 		err := s.try("012")
@@ -264,7 +264,7 @@ func TestAdmitDecides(t *testing.T) {
 	})
 }
 
-func TestExistingGroupTakesSeeds(t *testing.T) {
+func TestExistingGroupCanSwitchToSeeds(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		seeded := s.Options
@@ -323,7 +323,7 @@ func TestLearnerThatOutlivesARecoveryServesNoReads(t *testing.T) {
 	})
 }
 
-func TestAnEmptyLogIsNoGroup(t *testing.T) {
+func TestEmptyLogDoesNotCountAsExistingGroup(t *testing.T) {
 	inSite(t, func(s *site) {
 		require.NoError(s, os.MkdirAll(filepath.Join(s.dir, "0", "log", "lost+found"), 0o700))
 		n, err := node.Start(s.member('1'))

@@ -48,7 +48,7 @@ func (s *site) staySeeking(ids string) {
 	}
 }
 
-func TestBootstrapFoundsOnce(t *testing.T) {
+func TestBootstrapCreatesOneGroup(t *testing.T) {
 	inSite(t, func(s *site) {
 		s.template.Bootstrap, s.DeadAfter = node.BootstrapNever, 0
 		s.launch("01")
@@ -74,7 +74,7 @@ func TestBootstrapFoundsOnce(t *testing.T) {
 	})
 }
 
-func TestOrdersToSeveralMachinesFoundOneGroup(t *testing.T) {
+func TestBootstrapOnSeveralMachinesCreatesOneGroup(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.template.Bootstrap = node.BootstrapNever

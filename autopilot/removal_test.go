@@ -24,7 +24,7 @@ func (s *site) lead(id rune) {
 	require.NoError(s, err)
 }
 
-func TestDoingDoesNotOutlastARemoval(t *testing.T) {
+func TestDoingIsClearedAfterARemoval(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.start("0123")

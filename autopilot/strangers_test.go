@@ -69,7 +69,7 @@ func TestNewMachineHasTheIDAndTheAddressOfADeadOne(t *testing.T) {
 	}
 }
 
-func TestTrialOfABackupDoesNotJoin(t *testing.T) {
+func TestMemberImportedFromBackupDoesNotJoinLiveGroup(t *testing.T) {
 	slow.Test(t)
 	for name, id := range map[string]rune{"a new id": '7', "the id of a member that is down": '2'} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestWitnessFoundsAGroupAndIsReplaced(t *testing.T) {
+func TestWitnessBootstrapsAGroupAndIsReplaced(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.witnesses = "1345"

@@ -140,9 +140,9 @@ func (a *attacker) lies(to *node.Node, term raft.Term) (all []raft.Message) {
 	return all
 }
 
-// TestOutsidersAreNotObeyed: a certificate of the cluster gives no power over a group, neither to a
+// TestRequestsOfNonMembersAreRejected: a certificate of the cluster gives no power over a group, neither to a
 // removed member nor to a peer that never was a member.
-func TestOutsidersAreNotObeyed(t *testing.T) {
+func TestRequestsOfNonMembersAreRejected(t *testing.T) {
 	slow.Test(t)
 	ca := newAuthority(t)
 	c, all := socketsBy(t, 3, ca.listen)

@@ -185,7 +185,7 @@ func closedChannel() chan struct{} {
 	return c
 }
 
-func TestProgramHearsOfADeletionBeforeItsHandlerWasMade(t *testing.T) {
+func TestDeletionBeforeHandlerIsSetIsReportedLater(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b := r.boxes[0]
 		for _, g := range r.found("gone", "again") {

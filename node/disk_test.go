@@ -71,9 +71,9 @@ func (s *tally) Restore(r fsm.SnapshotReader) error {
 	return err
 }
 
-// TestEqualSmallDisks: three members with equally small disks write many times what these hold. The
+// TestFullDisksTriggerSnapshots: three members with equally small disks write many times what these hold. The
 // policy takes no snapshots; full disks do. No member fails.
-func TestEqualSmallDisks(t *testing.T) {
+func TestFullDisksTriggerSnapshots(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -107,10 +107,10 @@ func TestEqualSmallDisks(t *testing.T) {
 	})
 }
 
-// TestFullDisksServe: given disks that another program has filled, the group refuses commands, but
+// TestGroupWithFullDisksStillVotesAndServesReads: given disks that another program has filled, the group refuses commands, but
 // votes, serves reads, and survives the loss of its leader and a restart. It continues by itself
 // when there is space.
-func TestFullDisksServe(t *testing.T) {
+func TestGroupWithFullDisksStillVotesAndServesReads(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -256,9 +256,9 @@ func (s *scarce) Verify(last raft.LogID) error {
 	return s.Store.Verify(last)
 }
 
-// TestShortageAtStart: a file that can't be opened at the moment is not reported as damaged. An
+// TestUnopenableFileAtStartIsNotReportedAsDamage: a file that can't be opened at the moment is not reported as damaged. An
 // operator would delete the member's data.
-func TestShortageAtStart(t *testing.T) {
+func TestUnopenableFileAtStartIsNotReportedAsDamage(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.TrailingEntries = -1 })

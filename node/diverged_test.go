@@ -91,7 +91,7 @@ type writerFunc func([]byte) (int, error)
 
 func (w writerFunc) Write(p []byte) (int, error) { return w(p) }
 
-func TestFindingEndsABackupInProgress(t *testing.T) {
+func TestDetectedDivergenceAbortsABackupInProgress(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
 		f.tamper("n1")

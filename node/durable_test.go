@@ -82,7 +82,7 @@ func TestDurableStateIsNeitherRestoredNorAppliedAgain(t *testing.T) {
 	})
 }
 
-func TestStateIsSavedOnlyForThoseWhoNeedIt(t *testing.T) {
+func TestFullSnapshotIsTakenOnlyOnDemand(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -213,7 +213,7 @@ func TestLargeStateIsNotReadAtTheStart(t *testing.T) {
 
 // A member must not return after its group was recovered without it. Its log could be replaced, but
 // its database has commands that the group has lost.
-func TestDatabaseOfALostMemberStaysApart(t *testing.T) {
+func TestDurableMemberExcludedByRecoveryCannotReturn(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestDatabaseOfALostMemberStaysApart(t *testing.T) {
 }
 
 // A mark has no state, but the sessions. If they are damaged, the member starts from an older mark.
-func TestDamagedMarkIsSkipped(t *testing.T) {
+func TestDamagedMetadataOnlySnapshotIsSkipped(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

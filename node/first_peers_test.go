@@ -37,9 +37,9 @@ func TestOtherFirstPeersAtARestart(t *testing.T) {
 	})
 }
 
-// TestOneListForAllMembers: a member that joins later is started with the same Options.Peers as the
+// TestLaterMemberStartsWithTheSamePeers: a member that joins later is started with the same Options.Peers as the
 // first ones, and so it is at a restart.
-func TestOneListForAllMembers(t *testing.T) {
+func TestLaterMemberStartsWithTheSamePeers(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

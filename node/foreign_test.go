@@ -48,7 +48,7 @@ func TestCallsThatForeignMembersDoNotKnow(t *testing.T) {
 }
 
 // A directory of another kind of group has a number that no foreign member would count.
-func TestDirectoryOfAnotherGroupStaysAtHome(t *testing.T) {
+func TestNativeDataDirectoryCannotJoinGroupOfAnotherLibrary(t *testing.T) {
 	o := foreignOptions(t)
 	o.Transport = o.Transport.(abroad).Transport
 	n, err := node.Start(o)

@@ -136,7 +136,7 @@ func TestHostFailsWithItsLog(t *testing.T) {
 	})
 }
 
-func TestHostsThatLostTheirVolumesFoundNothing(t *testing.T) {
+func TestHostsThatLostTheirVolumesDoNotBootstrap(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		groups := r.found(numberedGroups(5)...)
 		r.boxes[0].add(groups...)
@@ -185,9 +185,9 @@ func TestHostSurvivesAFullDisk(t *testing.T) {
 	}, func(b *box) { b.disk.SetCapacity(8 << 20) })
 }
 
-// TestHostMakesRoom: the groups want to write twice what the disk holds, all at once, and
+// TestHostFreesSharedLogSpace: the groups want to write twice what the disk holds, all at once, and
 // none has enough entries for a snapshot of its own accord.
-func TestHostMakesRoom(t *testing.T) {
+func TestHostFreesSharedLogSpace(t *testing.T) {
 	slow.Test(t)
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b, groups := r.boxes[0], r.found(numberedGroups(40)...)

@@ -162,7 +162,7 @@ func TestHostRefusesOptions(t *testing.T) {
 	}, func(b *box) { b.options.ElectionTimeout = 2 * time.Second })
 }
 
-func TestHostNamesNoFolderAfterAGroup(t *testing.T) {
+func TestHostDoesNotUseGroupIDsAsPaths(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b, groups := r.boxes[0], r.found("..", "a", "A", "log")
 		folders := func() []os.DirEntry {

@@ -8,7 +8,7 @@ import (
 )
 
 // The group sleeps while the move is noted, and again when it is over.
-func TestMovedReplicaOfASleepingGroupTakesANewNumber(t *testing.T) {
+func TestMovedReplicaOfASleepingGroupGetsANewIncarnation(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		r.found("g")
 		stays, moves := r.boxes[0].node("g"), r.boxes[2]

@@ -51,7 +51,7 @@ func TestHostRemovesAGroupWholeOrNotAtAll(t *testing.T) {
 	})
 }
 
-func TestHostsFoundADeletedGroupAgainOnlyOnRequest(t *testing.T) {
+func TestHostsBootstrapADeletedGroupAgainOnlyOnRequest(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		r.boxes[0].add(r.found("g")...)
 		for _, b := range r.boxes {
@@ -75,7 +75,7 @@ func TestHostsFoundADeletedGroupAgainOnlyOnRequest(t *testing.T) {
 	})
 }
 
-func TestHostDoesNotFoundAGroupThatHasMovedAway(t *testing.T) {
+func TestHostDoesNotBootstrapAGroupThatHasMovedAway(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		b, stays, groups := r.boxes[2], r.boxes[0], r.found("running", "unstarted")
 		stays.add(groups...)

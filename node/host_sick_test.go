@@ -97,7 +97,7 @@ func (a *ailing) Snapshot() (fsm.Saver, error) {
 
 func (a *ailing) Restore(fsm.SnapshotReader) error { return nil }
 
-func TestSickReplicaHasABoundInTheSharedLog(t *testing.T) {
+func TestUnhealthyReplicaHasABoundInTheSharedLog(t *testing.T) {
 	slow.Test(t)
 	const command, bound = 32 << 10, 1 << 20
 	for _, hangs := range []bool{true, false} {

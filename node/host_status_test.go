@@ -35,7 +35,7 @@ func TestHostReadsTheLogWithoutWaitingForAStatus(t *testing.T) {
 	})
 }
 
-func TestSleepingMembersTurnsEnd(t *testing.T) {
+func TestSleepingMembersGetNoTurns(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b := r.boxes[0]
 		b.add(r.found("g")...)
@@ -47,7 +47,7 @@ func TestSleepingMembersTurnsEnd(t *testing.T) {
 	})
 }
 
-func TestStatusOfACalmMemberIsCurrentWhenAskedFor(t *testing.T) {
+func TestStatusOfAStableMemberIsCurrentOnDemand(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		r.found("g")
 		b := r.boxes[0]
@@ -70,7 +70,7 @@ func TestStatusOfACalmMemberIsCurrentWhenAskedFor(t *testing.T) {
 }
 
 // Nobody asks for a status here, so the events must come without.
-func TestCalmMemberReportsWhatHappens(t *testing.T) {
+func TestStableMemberEmitsEventsWithoutStatusCalls(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		r.found("g")
 		b := r.boxes[0]

@@ -152,7 +152,7 @@ func TestMemberOfAnEarlierLifeKeepsItsData(t *testing.T) {
 	})
 }
 
-func TestLoneFounderStopsWhenItMeetsItsOldGroup(t *testing.T) {
+func TestMemberBootstrappedAloneStopsWhenItMeetsItsOldGroup(t *testing.T) {
 	slow.Test(t)
 	onSite(t, 1, func(t *testing.T, s *site) {
 		s.startEmpty("n2", "n3")
@@ -177,7 +177,7 @@ func TestLoneFounderStopsWhenItMeetsItsOldGroup(t *testing.T) {
 	})
 }
 
-func TestBootstrapNeverWaitsForAMemberThatFounds(t *testing.T) {
+func TestBootstrapNeverWaitsForAMemberThatBootstraps(t *testing.T) {
 	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		s.powerCut()

@@ -98,9 +98,9 @@ func TestLostDirectory(t *testing.T) {
 	}
 }
 
-// TestOlderCopyIsPutBack: a member forgets a part of its log. It learns that from the leader, says
+// TestRolledBackMemberRegainsItsVote: a member forgets a part of its log. It learns that from the leader, says
 // so, and has its vote back when it is up to date.
-func TestOlderCopyIsPutBack(t *testing.T) {
+func TestRolledBackMemberRegainsItsVote(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

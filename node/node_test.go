@@ -145,7 +145,7 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
-func TestBusyAtOnce(t *testing.T) {
+func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		c := newCluster(t, 1, func(o *node.Options) {

@@ -119,8 +119,8 @@ func TestRemovalEndsWaiting(t *testing.T) {
 	})
 }
 
-// TestJoinerWaits: calls on a member that was never in the group wait until it is added.
-func TestJoinerWaits(t *testing.T) {
+// TestCallsOnAJoinerWaitUntilItIsAdded: calls on a member that was never in the group wait until it is added.
+func TestCallsOnAJoinerWaitUntilItIsAdded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.join(2)

@@ -213,7 +213,7 @@ func TestMemberThatAloneCannotRestoreStops(t *testing.T) {
 	})
 }
 
-func TestBackupIsNotTriedWithoutAWayBack(t *testing.T) {
+func TestTrialRestoreRequiresASnapshotOfOwnState(t *testing.T) {
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.machine["n1"].pinning = func() error { return raft.ErrDiskFull }
 		refused(t, g.restore("n1"), raft.ErrDiskFull, raft.NotAppended)

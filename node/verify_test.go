@@ -60,7 +60,7 @@ func (f *fleet) verify(n *node.Node) raft.Verification {
 	return v
 }
 
-func TestDivergedLeaderIsNamedMakesWayAndIsRebuilt(t *testing.T) {
+func TestDivergedLeaderIsDetectedStepsDownAndIsRebuilt(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
 		require.Len(t, f.verify(f.follower()).Agreed, 3)

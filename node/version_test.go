@@ -131,7 +131,7 @@ func TestMemberWithoutAVersionLags(t *testing.T) {
 	})
 }
 
-func TestOldProgramIsToldWhenItStarts(t *testing.T) {
+func TestOldProgramGetsAnErrorWhenItStarts(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
 		for range 2 { // from the log, and from a snapshot
@@ -149,7 +149,7 @@ func TestOldProgramIsToldWhenItStarts(t *testing.T) {
 	})
 }
 
-func TestOldProgramIsToldWhenItJoins(t *testing.T) {
+func TestOldProgramGetsAnErrorWhenItJoins(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
 		f.put("n1", "new")

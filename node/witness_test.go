@@ -256,7 +256,7 @@ func testLossOfTheLeader(t *testing.T, g *trio) {
 	require.Equal(t, append(want, "last"), g.state("n2"))
 }
 
-func TestWaysOutOfAFullWitness(t *testing.T) {
+func TestRepairsOfAWitnessAtItsLogLimit(t *testing.T) {
 	slow.Test(t)
 	change := func(g *trio, changes ...node.Change) {
 		_, err := g.nodes["n1"].ChangePeers(g.soon(), changes...)
@@ -287,7 +287,7 @@ func TestWaysOutOfAFullWitness(t *testing.T) {
 	}
 }
 
-func TestRestoreAndVersionsPassAWitnessBy(t *testing.T) {
+func TestWitnessIgnoresRestoresAndVersions(t *testing.T) {
 	slow.Test(t)
 	withWitness(t, version(3), func(t *testing.T, g *trio) {
 		var backup bytes.Buffer

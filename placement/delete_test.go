@@ -164,7 +164,7 @@ func TestNameIsUsedAgainBeforeAllHaveDeletedIt(t *testing.T) {
 	})
 }
 
-func TestDeletedGroupIsFoundedAgainAfterItHasMoved(t *testing.T) {
+func TestDeletedGroupIsBootstrappedAgainAfterItHasMoved(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.run(f.Move(t.Context(), "g0", "a", "d"))
@@ -244,7 +244,7 @@ func TestDeletionReachesProcessesOfAnEarlierRelease(t *testing.T) {
 	})
 }
 
-func TestDoubtfulDeletionsAreRefused(t *testing.T) {
+func TestInvalidOrUnsafeDeletionsAreRefused(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		ctx := t.Context()

@@ -208,7 +208,7 @@ func TestDrainWorksWhereNoProcessCanRememberIt(t *testing.T) {
 }
 
 // An operator with an earlier release sees no notices.
-func TestDrainedProcessRefusesWhoeverDoesNotKnow(t *testing.T) {
+func TestDrainedProcessRejectsMoveByOlderOperator(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.run(f.Drain(t.Context(), "d"))

@@ -256,7 +256,7 @@ func TestMoveKeepsRoleAndPriority(t *testing.T) {
 	})
 }
 
-func TestMistakesAreRefused(t *testing.T) {
+func TestInvalidRequestsAreRefused(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
 		errOf := func(_ placement.Plan, err error) error { return err }

@@ -154,7 +154,7 @@ func (f *fleet) leaveLearner() raft.Peer {
 	return d
 }
 
-func TestTheMarkOfAMoveBecomesNoPriority(t *testing.T) {
+func TestIncomingPriorityDoesNotBecomeAVoterPriority(t *testing.T) {
 	slow.Test(t)
 	change := func(f *fleet, c node.Change) {
 		_, err := f.Leader("g0").ChangePeers(f.t.Context(), c)
@@ -187,7 +187,7 @@ func TestTheMarkOfAMoveBecomesNoPriority(t *testing.T) {
 	}
 }
 
-func TestGroupThatWasLostAfterItsMoveCanBeFoundedAgain(t *testing.T) {
+func TestGroupLostAfterItsMoveCanBeBootstrappedAgain(t *testing.T) {
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		f.boot("a", "b")
 		f.found(1, "a")
@@ -295,7 +295,7 @@ func TestDrainWaitsOnlyOnceForATargetThatHangs(t *testing.T) {
 	})
 }
 
-func TestPlanKnowsWhoIsFull(t *testing.T) {
+func TestPlanRespectsMaxGroups(t *testing.T) {
 	slow.Test(t)
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		f.BeforeHost = func(o *node.HostOptions) {

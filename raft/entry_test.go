@@ -98,7 +98,7 @@ func TestFrameBytesOnDisk(t *testing.T) {
 	require.Equal(t, uint32(0xe3069283), raft.Checksum([]byte("123456789")), "CRC-32C's check value")
 }
 
-func TestEveryBitOfAFrameCounts(t *testing.T) {
+func TestEveryFlippedBitOfAFrameIsDetected(t *testing.T) {
 	for _, data := range []string{"", "x", "some more data"} {
 		e := raft.Entry{Term: 5, Index: 77, Kind: raft.EntryConfiguration, Data: []byte(data)}
 		if len(data) > 1 {

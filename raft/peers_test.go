@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestPeersAsTyped(t *testing.T) {
+func TestParsePeersToleratesWhitespace(t *testing.T) {
 	for _, list := range []string{
 		"n1=a:1,n2=b:2,", " n1 = a:1 ,\tn2= b:2 , ", "n1=a:1,n2=b:2\r\n", "\ufeffn1=a:1,n2=b:2",
 		"n1=a:1\nn2=b:2\n", "\r\nn1=a:1,\r\n\r\n  n2=b:2,\r\n", "n1=a:1,\u00a0n2=b:2",

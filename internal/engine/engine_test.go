@@ -82,7 +82,7 @@ func started(t *testing.T, shards int, failed func(error)) *Engine {
 	return e
 }
 
-func TestShardsShareSyncsAndRoom(t *testing.T) {
+func TestShardsShareSyncsAndFreeSpace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		e := started(t, 4, func(err error) { t.Error(err) })
 		time.Sleep(2 * probePause)
@@ -107,7 +107,7 @@ func TestShardsShareSyncsAndRoom(t *testing.T) {
 	})
 }
 
-func TestPanicInAReadCostsOneMember(t *testing.T) {
+func TestPanicInLogReadFailsOnlyOneMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		e := started(t, 1, func(err error) { t.Error(err) })
 		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1}) }

@@ -34,7 +34,7 @@ func (m *tally) Turn(*core.Output) (time.Duration, error) {
 
 func (m *tally) input() { m.inputs.Add(1); m.slot.Wake() }
 
-func TestTurnRunsInTheGoroutineThatServes(t *testing.T) {
+func TestServeRunsTheTurnInTheCallingGoroutine(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := &tally{alarm: time.Second}
 		m.slot = started(t, 1, func(err error) { t.Error(err) }).Add("g", m)

@@ -63,7 +63,7 @@ func TestCommandGetsTheResultOfItsOwnEntry(t *testing.T) {
 	require.NoError(t, next.err)
 }
 
-func TestCommandPlacedAfterItsEntryWasDispatched(t *testing.T) {
+func TestCommandPositionArrivesAfterItsEntryWasDispatched(t *testing.T) {
 	var all Commands[*caller]
 	var late, early, unplaced caller
 	all.StartAt(7)

@@ -12,7 +12,7 @@ import (
 
 // A reader loads the time first. If nothing is known any longer before it loads the index, it must
 // not take that for permission to read whatever has been applied.
-func TestFreshnessThatIsWithdrawnDuringARead(t *testing.T) {
+func TestClearingFreshnessKeepsIndexForConcurrentReader(t *testing.T) {
 	for _, next := range []core.Readable{{WallOffset: 1}, {WallOffset: 2}} {
 		var r Readable
 		r.Start(time.Second)

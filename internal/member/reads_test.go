@@ -67,8 +67,8 @@ func TestAppliedIndex(t *testing.T) {
 	require.Empty(t, gone.ready)
 }
 
-// TestAppliedIndexForgetsNobody lets readers race with the applier.
-func TestAppliedIndexForgetsNobody(t *testing.T) {
+// TestAppliedIndexCompletesEveryWaitingRead lets readers race with the applier.
+func TestAppliedIndexCompletesEveryWaitingRead(t *testing.T) {
 	var a Applied
 	a.start(0)
 	const last = 20_000

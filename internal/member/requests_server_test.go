@@ -118,7 +118,7 @@ func TestServerWithdrawsRequestsThatAreNoLongerPolled(t *testing.T) {
 	s.Transferred(&core.Transferred{ID: 3, To: "c"})
 }
 
-func TestServerOfItsOwnUsers(t *testing.T) {
+func TestServerHandlesLocalRequests(t *testing.T) {
 	s := NewAdminServer(time.Second)
 	change, transfer := AdminRequest{ID: 1, Op: OpChangePeers}, AdminRequest{ID: 2, Op: OpTransfer}
 	a, b := receive(s, 0, change), receive(s, 0, transfer)

@@ -81,7 +81,7 @@ func TestRecoverFromOlderSnapshot(t *testing.T) {
 }
 
 // A state machine that keeps its state must not have entries that are not in the member's log.
-func TestRecoverIsNotAhead(t *testing.T) {
+func TestRecoverRejectsStateMachineAheadOfTheLog(t *testing.T) {
 	t.Parallel()
 	configuration := []raft.Entry{{Term: 1, Index: 10, Kind: raft.EntryConfiguration}}
 	for name, c := range map[string]struct {

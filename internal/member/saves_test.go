@@ -41,7 +41,7 @@ func TestThresholdsDiffer(t *testing.T) {
 
 // By default the next snapshot waits for as many bytes of entries as the last one has. Otherwise a
 // large state would be written again and again under a high load.
-func TestSnapshotsAreAsFarApartAsTheyAreLarge(t *testing.T) {
+func TestDefaultByteThresholdGrowsWithSnapshotSize(t *testing.T) {
 	const mib = 1 << 20
 	sized := func(i raft.Index, size int64) raft.SnapshotMeta {
 		meta := covering(i)
@@ -70,7 +70,7 @@ func TestSnapshotsAreAsFarApartAsTheyAreLarge(t *testing.T) {
 
 // The largest threshold is never reached. Once it overflowed, and a snapshot was due after each
 // entry.
-func TestLargestThresholds(t *testing.T) {
+func TestLargestThresholdsDoNotOverflow(t *testing.T) {
 	for seed := range uint64(20) {
 		s := NewSaveSchedule(snapshot.Policy{
 			Entries: math.MaxInt, Bytes: math.MaxInt64, Every: math.MaxInt64,
@@ -199,7 +199,7 @@ func TestNoSnapshotBeforeAnythingIsApplied(t *testing.T) {
 }
 
 // A state machine that keeps its state itself saves it only for those who need it.
-func TestMarksUnlessSomebodyNeedsTheState(t *testing.T) {
+func TestSnapshotsAreMetadataOnlyUnlessStateIsRequested(t *testing.T) {
 	s := NewSaveSchedule(snapshot.Policy{Entries: 100, Bytes: -1}.WithDefaults(), true, 1, 0, none)
 	mark := func(i raft.Index) raft.SnapshotMeta {
 		return raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: i}, Mark: true}
@@ -236,7 +236,7 @@ func TestMarksUnlessSomebodyNeedsTheState(t *testing.T) {
 
 // A disk may have no room for a copy of a large state. If marks waited for that copy, the log would
 // fill the disk.
-func TestMarksDoNotWaitForStateThatCannotBeSaved(t *testing.T) {
+func TestMetadataOnlySnapshotsContinueWhileFullSnapshotFails(t *testing.T) {
 	s := NewSaveSchedule(snapshot.Policy{Entries: 100, Bytes: -1}.WithDefaults(), true, 1, 0, none)
 	s.Applied(200, 0)
 	s.Offer()
@@ -263,7 +263,7 @@ func TestMarksDoNotWaitForStateThatCannotBeSaved(t *testing.T) {
 }
 
 // A large state takes long to save. Until then the other member asks again and again.
-func TestStateIsSavedOnceForAllWhoAskMeanwhile(t *testing.T) {
+func TestConcurrentRequestsShareOneFullSnapshot(t *testing.T) {
 	s := NewSaveSchedule(snapshot.Policy{Entries: -1, Bytes: -1}, true, 1, 0, none)
 	s.Applied(200, 0)
 	s.Ask(true)
@@ -281,7 +281,7 @@ func TestStateIsSavedOnceForAllWhoAskMeanwhile(t *testing.T) {
 
 // The disk may have no room for the state, and each attempt fills it. So they end when the other
 // member no longer asks, for instance because another leader has sent it a snapshot.
-func TestStateIsNotSavedForThoseWhoNoLongerAsk(t *testing.T) {
+func TestRequestForFullSnapshotExpires(t *testing.T) {
 	s := NewSaveSchedule(snapshot.Policy{Entries: -1, Bytes: -1}, true, 1, 0, none)
 	s.Applied(200, 0)
 	s.Offer()

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestWitnessInstallsAMarkFromWhichNoStateMachineStarts(t *testing.T) {
+func TestWitnessSnapshotCannotRestoreAStateMachine(t *testing.T) {
 	leaders, _ := saved(t, 5)
 	named, _ := leaders.Newest()
 	own, _ := saved(t, 1)

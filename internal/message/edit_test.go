@@ -45,7 +45,7 @@ func before() raft.Configuration {
 	}
 }
 
-func TestEdited(t *testing.T) {
+func TestApplyEdits(t *testing.T) {
 	abc, lm := peersOf("a", "b", "c"), peersOf("l", "m")
 	never := slices.Concat([]raft.Peer{{ID: "a", Addr: "a:1", Priority: raft.NeverLeader}},
 		peersOf("b", "c"))
@@ -191,9 +191,9 @@ func drawPeers(t *rapid.T, label string) (list []raft.Peer) {
 	return list
 }
 
-// TestEditedTwiceIsEditedOnce: a change that is asked for again, because the answer was lost, does
+// TestApplyEditsIsIdempotent: a change that is asked for again, because the answer was lost, does
 // nothing new. The result is valid, and shares no memory.
-func TestEditedTwiceIsEditedOnce(t *testing.T) {
+func TestApplyEditsIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := raft.Configuration{
 			Index: 5, Voters: drawPeers(t, "voters"), Learners: drawPeers(t, "learners"),

@@ -91,7 +91,7 @@ func TestGoldenArchive(t *testing.T) {
 }
 
 // The bubble fails the test if a source is left behind.
-func TestOneBadSourceEndsTheArchive(t *testing.T) {
+func TestOneFailedBackupFailsTheArchive(t *testing.T) {
 	sound, flipped, broken := sourceOf(golden(t)), golden(t), errors.New("broken")
 	flipped[len(flipped)-20] ^= 1
 	for name, bad := range map[string]Source{

@@ -47,7 +47,7 @@ func TestCompressedOrNot(t *testing.T) {
 	}
 }
 
-func TestWrongFilesAreNamed(t *testing.T) {
+func TestErrorNamesTheFormatOfAWrongFile(t *testing.T) {
 	for what, file := range map[string][]byte{
 		"empty": nil, "web page": []byte("<html>"), "JSON": []byte(`{"error": "no leader"}`),
 		"zstd": []byte("\x28\xb5\x2f\xfd"), "twice": packed(packed(golden(t))),

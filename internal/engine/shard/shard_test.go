@@ -69,7 +69,7 @@ func TestGroupsShareABatchAndASendForEachAddress(t *testing.T) {
 	require.Equal(t, []string{"x:1 a b", "elsewhere:1 a b"}, sent)
 }
 
-func TestPanicCostsOneMember(t *testing.T) {
+func TestPanicFailsOnlyOneMember(t *testing.T) {
 	var s Shard[*actor]
 	defect := errors.New("defect")
 	bad, good := woken(&s, func(*actor) { panic(defect) }), woken(&s, func(*actor) {})
@@ -131,7 +131,7 @@ func TestMemberGetsOneTurnIfWokenOrDue(t *testing.T) {
 	}
 }
 
-func TestFewGroupsShedAtATime(t *testing.T) {
+func TestFewGroupsAreAskedToCompactAtATime(t *testing.T) {
 	var s Shedding
 	askedAt := func(now time.Duration) (asked raft.GroupID) {
 		s.Ask(now, []raft.GroupID{"stopped", "a", "b", "c", "d", "e", "f"}, func(g raft.GroupID) bool {

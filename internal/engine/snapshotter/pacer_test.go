@@ -32,7 +32,7 @@ func saveBeside(capacity float64) (rate, slow float64) {
 	return rate, slow
 }
 
-func TestPacerFindsWhatTheDiskCanTake(t *testing.T) {
+func TestPacerAdaptsRateToDiskSpeed(t *testing.T) {
 	for _, capacity := range []float64{50e6, 200e6, 500e6} {
 		rate, slow := saveBeside(capacity)
 		require.InDelta(t, 0.85, rate/capacity, 0.15, "at %v", capacity)

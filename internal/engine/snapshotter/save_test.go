@@ -27,7 +27,7 @@ func TestPolicyIsChecked(t *testing.T) {
 }
 
 // A request that the limit would refuse is refused before the disk is read.
-func TestExhaustedLimit(t *testing.T) {
+func TestExhaustedRateLimitRejectsRequestEarly(t *testing.T) {
 	s := newServer(snapshot.Policy{})
 	require.False(t, s.exhausted())
 	s = newServer(snapshot.Policy{BytesPerSecond: minBytesPerSecond})
@@ -38,7 +38,7 @@ func TestExhaustedLimit(t *testing.T) {
 
 // Marks are small, even if the state was saved for another member. The log must not grow as large
 // as that state.
-func TestMarksAreNotAsFarApartAsTheStateIsLarge(t *testing.T) {
+func TestMetadataOnlySnapshotThresholdIgnoresStateSize(t *testing.T) {
 	saved := raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: 5}, Bytes: 100e9}
 	o := Options{Marks: true, Policy: snapshot.Policy{}.WithDefaults(),
 		Now: func() time.Duration { return 0 }}

@@ -19,7 +19,7 @@ var dueAtOnce = snapshot.Policy{Entries: 1}
 
 func lacksSnapshot(r *replica) bool { return !r.hasSnapshot() }
 
-func TestFewSaveAtATimeAndCallersGoFirst(t *testing.T) {
+func TestConcurrentSnapshotsAreLimitedAndCallersGoFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const each = machinePatience / 2
 		h, saving := newHost(t, 0), &gauge{}

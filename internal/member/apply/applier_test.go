@@ -475,11 +475,11 @@ func (l *leaving) Applied(at raft.LogID, value any, err error) {
 	runtime.Goexit()
 }
 
-func TestWaitersThatEndTheGoroutineCostNobodyTheAnswer(t *testing.T) {
-	bothWays(t, testWaitersThatEndTheGoroutineCostNobodyTheAnswer)
+func TestOtherWaitersAreNotifiedAfterOneCallsGoexit(t *testing.T) {
+	bothWays(t, testOtherWaitersAreNotifiedAfterOneCallsGoexit)
 }
 
-func testWaitersThatEndTheGoroutineCostNobodyTheAnswer(t *testing.T, start starter) {
+func testOtherWaitersAreNotifiedAfterOneCallsGoexit(t *testing.T, start starter) {
 	failed := make(chan error, 1)
 	r := start(New(&recorder{}, 0), func() {}, func(err error) { failed <- err })
 	first, second, third, late := &leaving{}, &leaving{}, &counted{}, &counted{}

@@ -77,7 +77,7 @@ func TestWhatTheStateMachineKeepsIsNotAppliedAgain(t *testing.T) {
 }
 
 // The log may be compacted up to a mark. So there is none unless the state machine has everything.
-func TestNoMarkUnlessTheStateIsDurable(t *testing.T) {
+func TestNoMetadataOnlySnapshotUnlessTheStateIsDurable(t *testing.T) {
 	m := &database{}
 	a := New(m, 0)
 	_, err := a.Begin()

@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestFullLedgerSaysWhatItHasForgotten(t *testing.T) {
+func TestFullLedgerReportsDroppedOutcomesAsCompacted(t *testing.T) {
 	var l Ledger
 	for i := range raft.Index(maxListed + 1) {
 		l.note(2 * (i + 1))

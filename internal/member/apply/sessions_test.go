@@ -256,7 +256,7 @@ func TestResultsSurviveASnapshot(t *testing.T) {
 }
 
 // An error is the same one until the member restarts. Then its text is left.
-func TestRefusalsAreRepeated(t *testing.T) {
+func TestRetriedCommandGetsTheSameError(t *testing.T) {
 	no := errors.New("refused")
 	l := newSessionLog(t, &tape{result: func(string) any { return no }})
 	l.apply(begin(1), call(1, 1, "a"))

@@ -10,7 +10,7 @@ import (
 )
 
 // A database ends in a trial at entries 8 and 9, while a snapshot of the leader is installed.
-func TestAnyLaterSnapshotReplacesWhatATrialHasLeft(t *testing.T) {
+func TestLaterSnapshotReplacesStateOfInterruptedTrialRestore(t *testing.T) {
 	a := &Applier{durable: struct{ fsm.Durable }{}, kept: 8}
 	installed := raft.SnapshotMeta{Last: raft.LogID{Index: 10}, State: 7}
 	require.True(t, a.NeedsState(installed))

@@ -33,7 +33,7 @@ func enqueueOne(r *Runner, i raft.Index) *outcome {
 }
 
 // The test also fails if a goroutine is left in the end, although nothing was stopped.
-func TestStuckStateMachinesHoldUpNoOther(t *testing.T) {
+func TestStuckStateMachinesDoNotBlockOthers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w, gate := NewWorkers(), make(chan struct{})
 		var quick, stuck []*outcome
