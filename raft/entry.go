@@ -194,4 +194,7 @@ type SnapshotMeta struct {
 	// Mark is set for a metadata-only snapshot. It does not contain the state, because the state machine stores that
 	// itself (see fsm.Durable), or because the member is a [Witness].
 	Mark bool
+	// Restored is the entry with which a backup last replaced the state of the running group, or 0. It is recorded only
+	// for a state machine of package typed.
+	Restored Index
 }

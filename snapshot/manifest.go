@@ -41,6 +41,7 @@ type manifest struct {
 	time          time.Time
 	state         raft.Index // see [raft.SnapshotMeta].State
 	mark          bool       // see [raft.SnapshotMeta].Mark
+	restored      raft.Index // see [raft.SnapshotMeta].Restored
 	files         []fileInfo // files[0] is the stream that the state machine wrote
 
 	raw []byte // the encoded form
@@ -80,6 +81,7 @@ type wireManifest[F []fileInfo | codec.Raw] struct {
 	Time               uint64 `codec:"time,omitempty"`  // see [raft.EncodeTime]
 	State              uint64 `codec:"state,omitempty"` // 0 if equal to Index
 	Mark               bool   `codec:"mark,omitempty"`
+	Restored           uint64 `codec:"restored,omitempty"`
 	ChunkBytes         uint32 `codec:"chunk_bytes"`
 	Files              F      `codec:"files"`
 }
@@ -93,7 +95,7 @@ func msgpack() *codec.MsgpackHandle {
 // meta returns the snapshot's metadata, which shares no memory with m.
 func (m *manifest) meta() raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Last: m.last, Configuration: m.configuration.Clone(), Time: m.time,
-		State: m.state, Mark: m.mark}
+		State: m.state, Mark: m.mark, Restored: m.restored}
 	for i := range m.files {
 		meta.Bytes += m.files[i].Size
 		if i > 0 && m.files[i].Name != sessionsName {
@@ -107,7 +109,7 @@ func (m *manifest) meta() raft.SnapshotMeta {
 func (m *manifest) encode() error {
 	w := wireManifest[[]fileInfo]{m.cluster, string(m.group), string(m.peer), uint64(m.last.Term),
 		uint64(m.last.Index), raft.EncodeConfiguration(m.configuration),
-		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, chunkBytes, m.files}
+		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, uint64(m.restored), chunkBytes, m.files}
 	if m.state != m.last.Index {
 		w.State = uint64(m.state)
 	}
@@ -175,7 +177,7 @@ func decodeManifest(raw []byte) (*manifest, error) {
 	}
 	m := &manifest{cluster: w.Cluster, group: raft.GroupID(w.Group), peer: raft.PeerID(w.Peer),
 		last: raft.LogID{Term: raft.Term(w.Term), Index: raft.Index(w.Index)}, mark: w.Mark, raw: raw,
-		sum: sum}
+		sum: sum, restored: raft.Index(w.Restored)}
 	m.state = cmp.Or(raft.Index(w.State), m.last.Index)
 	if err := m.fill(&w); err != nil {
 		return nil, fmt.Errorf("%w: manifest: %w", raft.ErrCorrupt, err)

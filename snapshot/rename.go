@@ -29,7 +29,7 @@ func ReconfigureExport(
 	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
 ) (io.Reader, error) {
 	return editExport(r, func(m *manifest) bool {
-		m.configuration = next(m.meta())
+		m.configuration, m.restored = next(m.meta()), 0
 		return true
 	})
 }

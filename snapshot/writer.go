@@ -37,7 +37,7 @@ func (f *Files) Create(meta raft.SnapshotMeta) (Writer, error) {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
 	w, err := f.create(&manifest{cluster: f.o.Cluster, group: f.o.Group, peer: f.o.Peer, last: last,
-		configuration: c.Clone(), time: meta.Time, mark: meta.Mark,
+		configuration: c.Clone(), time: meta.Time, mark: meta.Mark, restored: meta.Restored,
 		state: cmp.Or(meta.State, last.Index), files: make([]fileInfo, 1)})
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ var mayImport = map[string][]string{
 	"internal/netproxy":            nil,
 	"test/tidy":                    nil,
 	"internal/message":             {"internal/address", "raft"},
-	"internal/member/apply":        {"raft", "fsm", "internal/prefetch"},
+	"internal/member/apply":        {"raft", "fsm", "internal/prefetch", "internal/bridge"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
 	"fsm":                          {"raft"},
@@ -116,14 +116,14 @@ var mayImport = map[string][]string{
 		"internal/hosttest",
 		"internal/operate/adminjson", "internal/operate/notice",
 		"internal/operate/directory", "internal/operate/clusterhealth", "internal/operate/relay",
-		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
+		"raft", "node", "autopilot", "fsm", "rafttest", "transport", "snapshot", "internal/bridge",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// rafttest, the transports and autopilot: only in tests
 	"internal/bridge": {"raft", "fsm"},
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "rafttest", "transport", "autopilot",
-		"transport/tcptransport", "internal/bridge",
+		"transport/tcptransport", "internal/bridge", "snapshot", // snapshot: only in tests
 	},
 	"typed/internal/pack":  {"typed/internal/btree"},
 	"typed/internal/btree": nil,

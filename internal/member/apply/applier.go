@@ -68,8 +68,10 @@ type Applier struct {
 	history history
 	ledger  Ledger
 	staging staging
-	offered raft.Index // the last comparison that Compare was told of
-	trying  bool       // Try is being called
+	// restored is [raft.SnapshotMeta].Restored at the applied entry.
+	restored raft.Index
+	offered  raft.Index // the last comparison that Compare was told of
+	trying   bool       // Try is being called
 
 	// batchEnd is the index of the last command of the latest batch, for error messages.
 	batchEnd raft.Index

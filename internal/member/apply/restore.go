@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -133,7 +134,7 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		return nil, false
 	}
 	backup := a.placed(s.backup, e.ID())
-	a.time = backup.meta.Time
+	a.time, a.restored = backup.meta.Time, backup.meta.Restored
 	if e.Index > a.kept {
 		// The sender has tried it, so other members succeed, and this one must not continue without it.
 		if err := a.machine.Restore(backup); err != nil {
@@ -181,6 +182,10 @@ func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 		now = meta.Time // the state that comes back has seen it
 	}
 	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
+	meta.Restored = a.restored
+	if noter := bridge.Find[bridge.RestoreNoter](a.machine); noter != nil && noter.NotesRestore(a.members) {
+		meta.Restored = at.Index
+	}
 	return restored{backup, meta}
 }
 

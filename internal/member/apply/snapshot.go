@@ -21,12 +21,13 @@ type Cut struct {
 	State         raft.Index         // the last entry that the state machine was given
 	Saver         fsm.Saver          // the receiver of the cut releases it
 	Mark          bool               // Saver writes nothing: a durable state machine has the state
+	Restored      raft.Index         // see [raft.SnapshotMeta]
 }
 
 // Meta describes the snapshot that begins with the cut.
 func (c *Cut) Meta() raft.SnapshotMeta {
 	return raft.SnapshotMeta{Last: c.Last, Configuration: c.Configuration, Time: c.Time,
-		State: c.State, Mark: c.Mark}
+		State: c.State, Mark: c.Mark, Restored: c.Restored}
 }
 
 // Snapshot is a snapshot or backup, with what only the library sees of it.
@@ -90,7 +91,7 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		return Cut{}, err
 	}
 	return Cut{a.applied, a.members.Clone(), a.time, a.bytes, a.sessions.encode(), state, saver,
-		mark}, nil
+		mark, a.restored}, nil
 }
 
 // pause calls a method that pins the state. Nothing is applied meanwhile.
@@ -132,7 +133,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	a.sessions = known
 	a.history.jump(a.applied.Index+1, meta.Last)
 	a.ledger.restart(meta.Last.Index)
-	a.applied, a.time = meta.Last, meta.Time
+	a.applied, a.time, a.restored = meta.Last, meta.Time, meta.Restored
 	a.configure(meta.Configuration.Clone())
 	a.offerDigest(false)
 	finished = true

@@ -1,0 +1,50 @@
+package snapshot
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/format"
+)
+
+// HoldExport returns the backup in r, marked so that a group which gets it is held: the group serves commands and
+// queries, but rings no alarm, delivers no event and runs no background work until typed.Release. Pass the result to
+// node.Import or node.Node.Restore to look at a backup without side effects. A program whose release of this library
+// can't hold a group refuses the result.
+//
+// The error wraps [errors.ErrUnsupported] if the backup is not of a typed.App. HoldExport reads r as [RenameExport]
+// does.
+func HoldExport(r io.Reader) (io.Reader, error) {
+	m, err := readExportHead(r)
+	if err != nil {
+		return nil, err
+	}
+	head := make([]byte, min(m.files[0].Size, int64(format.TypedHeadBytes)))
+	if err := readFull(r, head); err != nil {
+		return nil, err
+	}
+	r = io.MultiReader(bytes.NewReader(head), r)
+	switch flags, isTyped := format.TypedFlags(head); {
+	case !isTyped:
+		return nil, fmt.Errorf("snapshot: %w: only a program of package typed can be held, and this backup is of "+
+			"another state machine", errors.ErrUnsupported)
+	case flags&format.TypedHeld != 0:
+		return io.MultiReader(bytes.NewReader(m.exportHead()), r), nil
+	}
+	// The checksums of the stream come before it, so setting a flag there would take two passes. Instead the stream
+	// becomes a file, and a new stream that is only a head points to it.
+	stream := append([]byte(format.TypedMagic), format.TypedVersion, format.TypedHeld|format.TypedInFile)
+	sum := newDigest()
+	sum.add(stream)
+	held := *m
+	held.files = slices.Insert(slices.Clone(m.files), 0, sum.info(""))
+	held.files[1].Name = format.TypedFile
+	if err := held.encode(); err != nil {
+		return nil, err
+	}
+	return io.MultiReader(bytes.NewReader(held.exportHead()), bytes.NewReader(stream), io.LimitReader(r, m.meta().Bytes),
+		endChecker{r, m}, bytes.NewReader(held.exportEnd()), r), nil
+}
