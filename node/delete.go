@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -18,6 +20,9 @@ import (
 // replica has moved away still refuses to bootstrap a group of that name (see [Host.Remove]), until package placement
 // has sent it the deletion record.
 //
+// If the group has deliveries of package typed, DeleteGroup first waits up to a minute for the events that were appended
+// before the call, so stop the writers first. If events still wait then, the error wraps typed.ErrUndelivered.
+//
 // After an error, see [raft.OutcomeOf]. Committed means that the deletion has begun, and that
 // nothing can stop it. The call may be repeated, also after this member has ended, and never
 // affects a later group of the same name. The error wraps [errors.ErrUnsupported] outside a Host,
@@ -27,5 +32,26 @@ func (n *Node) DeleteGroup(ctx context.Context) error {
 		return n.wrap("delete group", raft.NotAppended, fmt.Errorf("%w: only the groups of "+
 			"Hosts can be deleted; stop the members, and delete their directories", errors.ErrUnsupported))
 	}
+	if err := n.awaitDeliveries(ctx); err != nil && !n.replica.Deleted() {
+		return n.wrap("delete group", raft.NotAppended, err)
+	}
 	return n.replica.DeleteGroup(ctx)
+}
+
+// awaitDeliveries returns nil once this member has seen that no event of its group waits for a delivery.
+func (n *Node) awaitDeliveries(ctx context.Context) error {
+	m := bridge.Find[bridge.Delivering](n.opts.StateMachine)
+	if m == nil || !m.Delivers() || n.replica.Deleted() {
+		return nil
+	}
+	if _, err := n.replica.Read(ctx, replica.ReadOptions{}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, bridge.DeletionPatience)
+	defer cancel()
+	if waiting := m.AwaitDeliveries(ctx); waiting != "" {
+		return fmt.Errorf("%w: %s, or delete the group with its events by package placement or raftctl delete-group "+
+			"--discard-events", bridge.ErrUndelivered, waiting)
+	}
+	return nil
 }

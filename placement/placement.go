@@ -255,7 +255,8 @@ func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID)
 }
 
 // DeleteGroup plans to delete a group for good, with the data of all its replicas. It needs no
-// leader, but so many of the voters must answer that the others are no majority.
+// leader, but so many of the voters must answer that the others are no majority. So it does not wait
+// for deliveries, unlike node.Node.DeleteGroup: events that are not delivered yet are lost.
 //
 // All processes store that the group is deleted. A replica that has missed it deletes itself when
 // it reaches one of its voters again, or else the next drain or rebalance deletes it. The name may

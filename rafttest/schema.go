@@ -55,6 +55,9 @@ func checkSchema(now schema, file string) error {
 	always := map[string]bool{} // that is no part of a type, so the file does not have it
 	for path, value := range now {
 		now[path], always[path] = strings.CutSuffix(value, "!")
+		if logName.ReplaceAllString(was[path], "$1") == logName.ReplaceAllString(now[path], "$1") {
+			now[path] = was[path]
+		}
 	}
 	if maps.Equal(was, now) {
 		return nil
@@ -76,6 +79,10 @@ func checkSchema(now schema, file string) error {
 	}
 	return fmt.Errorf("%s was written: commit it. The next run passes.\n%s", file, bullets(safe))
 }
+
+// logName matches the name of a typed.Log's event type. That name is not stored, so it may change. The fields of the
+// events have paths of their own.
+var logName = regexp.MustCompile(`(typed\.Log)\[.*\]`)
 
 func bullets(items []string) (text string) {
 	for _, item := range items {

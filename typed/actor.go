@@ -3,7 +3,7 @@ package typed
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,32 +12,37 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Background registers work that runs beside every member of the application, leader or not: in a
-// cluster, once for each replica. It is for what neither an [Alarm] nor a [Feed] can do, such as
-// filling a cache. Call it before the first member starts.
-//
-// f is called in a goroutine of its own when the member has started, with the name of its group.
-// The context ends when the member does, and whatever stops the member waits for f to return. A
-// panic is logged, and f is not called again.
-func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
-	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
-		panic(fmt.Sprintf("typed.Background: %v", err))
-	}
-}
-
 // actor is the part of a machine that does more than it is asked. It is the same for all types of
 // states, so that it is compiled once: a state is a *S.
 type actor struct {
 	app  *registry
 	view func(f func(state any)) error // see [machine.view]
 
-	readers    []readers             // of each feed
-	backlogged atomic.Pointer[error] // see admit
+	// feeds are those of the application, or copies with other deliveries, see [FeedOf.WithDelivery].
+	feeds    []*feed
+	readers  []readers // of each feed
+	backlogs []backlog // of each feed
+	// refusing counts the deletions that wait for the deliveries, see RefuseCommands.
+	refusing atomic.Int32
+
+	// conf is never nil.
+	conf atomic.Pointer[configurationView]
+	// held and restored change only together with the state. The latter is raft.SnapshotMeta.Restored.
+	held     atomic.Bool
+	restored raft.Index
+
+	background backgroundWork
 
 	member   bridge.Member[*node.Node] // nil in a simulation
 	name     func() string             // of the group; nil: its id
 	leading  atomic.Pointer[leadership]
 	panicked atomic.Pointer[string] // what background work has panicked with
+}
+
+func (a *actor) init(app *registry, view func(func(state any)) error) {
+	a.app, a.view, a.feeds = app, view, app.feeds
+	a.readers, a.backlogs = make([]readers, len(app.feeds)), make([]backlog, len(app.feeds))
+	a.conf.Store(&configurationView{})
 }
 
 // leadership is the work of one term that the member leads.
@@ -67,35 +72,23 @@ func (a *actor) SetGroupName(name func() string) { a.name = name }
 // Attach implements bridge.Actor.
 func (a *actor) Attach(m bridge.Member[*node.Node]) { a.member = m }
 
-// Started implements bridge.Actor.
-func (a *actor) Started() {
-	for _, f := range a.app.background {
-		a.member.Go(func() {
-			defer func() {
-				if p := recover(); p != nil {
-					a.panicked.Store(new(fmt.Sprint(p)))
-					a.member.Logger().Error("typed: background work has panicked, and has ended; correct "+
-						"the program", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-				}
-			}()
-			f(a.member.Life(), a.group(), a.member.Node())
-		})
-	}
-}
-
 // Lead implements bridge.Actor.
 func (a *actor) Lead(term raft.Term) {
 	if former := a.leading.Swap(nil); former != nil {
 		former.end()
 	}
-	if term == 0 || len(a.app.duties) == 0 {
+	if term == 0 || len(a.app.duties)+len(a.feeds) == 0 {
 		return
+	}
+	duties := slices.Clone(a.app.duties)
+	for _, f := range a.feeds {
+		duties = append(duties, f.duties()...)
 	}
 	ctx, end := context.WithCancel(a.member.Life())
 	l := &leadership{end: end}
-	for _, d := range a.app.duties {
-		w := &worker{member: a.member, term: term, ctx: ctx, name: d.name, rest: settle}
-		w.step = d.begin(a, w)
+	for _, d := range duties {
+		w := &worker{member: a.member, term: term, ctx: ctx, name: d.name, warning: d.warning, rest: settle}
+		w.step = a.unlessHeld(w, d.begin(a, w))
 		context.AfterFunc(ctx, w.stop)
 		l.workers = append(l.workers, w)
 	}
@@ -121,6 +114,7 @@ const (
 
 // Warnings implements bridge.Actor.
 func (a *actor) Warnings() (all []bridge.Warning) {
+	all = a.heldWarning()
 	if p := a.panicked.Load(); p != nil {
 		all = append(all, bridge.Warning{Kind: warnBackground, Text: fmt.Sprintf("the background work "+
 			"of %s has panicked: %.200s; correct the program, and restart it", a.member.Node().Status().ID,
@@ -130,9 +124,9 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 	if l == nil {
 		return all
 	}
-	for i, w := range l.workers {
+	for _, w := range l.workers {
 		if text := w.trouble(); text != "" && w.ctx.Err() == nil {
-			all = append(all, bridge.Warning{Kind: a.app.duties[i].warning, Text: text})
+			all = append(all, bridge.Warning{Kind: w.warning, Text: text})
 		}
 	}
 	return all

@@ -34,7 +34,8 @@ type registry struct {
 	// These change only in [registry.add].
 	alarms     []*CommandOf[struct{}, struct{}]
 	feeds      []*feed
-	duties     []duty
+	duties     []duty // apart from those of the feeds
+	logs       []unfedLog
 	background []func(ctx context.Context, group string, n *node.Node)
 }
 
@@ -100,12 +101,13 @@ func (r *registry) newMachine() fsm.StateMachine {
 	r.mu.Lock()
 	if !r.sealed {
 		r.sealed, r.schemas.own = true, r.newSchema()
+		r.addUnfedLogs()
 	}
 	r.mu.Unlock()
 	m := &machine{app: r, state: r.state.empty()}
 	m.version.Store(unknownVersion)
 	r.state.setReadOnly(m.state, true)
-	m.actor = actor{app: r, view: m.view, readers: make([]readers, len(r.feeds))}
+	m.actor.init(r, m.view)
 	if r.state.digests {
 		return digester{m}
 	}

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -42,12 +43,13 @@ const (
 
 // worker does one duty in one term.
 type worker struct {
-	member bridge.Member[*node.Node]
-	term   raft.Term
-	ctx    context.Context // ends with the term
-	name   string
-	step   step
-	rest   time.Duration // after a step that has found nothing to do; only the steps change it
+	member  bridge.Member[*node.Node]
+	term    raft.Term
+	ctx     context.Context // ends with the term
+	name    string
+	warning string
+	step    step
+	rest    time.Duration // after a step that has found nothing to do; only the steps change it
 
 	mu       sync.Mutex
 	running  bool
@@ -165,7 +167,11 @@ func (w *worker) trouble() string {
 	if w.since.IsZero() || time.Since(w.since) < tolerated {
 		return ""
 	}
-	text := fmt.Sprintf("%s is behind: %s", w.name, w.backlog)
+	backlog := w.backlog
+	if errors.Is(w.lastErr, raft.ErrVersion) { // the advice of the duty is for a command that runs
+		backlog = "the group does not take its command yet; finish the upgrade"
+	}
+	text := fmt.Sprintf("%s is behind: %s", w.name, backlog)
 	if w.lastErr != nil {
 		text += fmt.Sprintf("; the last attempt: %v", w.lastErr)
 	}

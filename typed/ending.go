@@ -23,7 +23,10 @@ func (m *machine) ends(e *raft.Entry) bool {
 func (m *machine) Ended() bool { return m.ended.Load() }
 
 // AwaitBackup implements bridge.Staged.
-func (m *machine) AwaitBackup() { m.staged.Store(true) }
+func (m *machine) AwaitBackup() {
+	m.staged.Store(true)
+	m.suspendBackground() // the backup may be held
+}
 
 // AwaitsBackup implements bridge.Staged.
 func (m *machine) AwaitsBackup() bool { return m.staged.Load() }

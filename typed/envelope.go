@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/jraft-go/jraft/internal/format"
 )
 
 // The format of commands and snapshots is in docs/internals/FORMAT.md.
@@ -15,10 +17,12 @@ const (
 	flagsOffset   = len(commandMagic) + 1 // where a command has its flags
 
 	flagOwnCodec    = 1 << 0
-	flagKey         = 1 << 1 // of a command
-	flagAtomic      = 1 << 2 // of a command
-	flagOwnSnapshot = 1 << 1 // of a snapshot
-	flagStaged      = 1 << 2 // of a snapshot, see bridge.Staged
+	flagKey         = 1 << 1             // of a command
+	flagAtomic      = 1 << 2             // of a command
+	flagOwnSnapshot = 1 << 1             // of a snapshot
+	flagStaged      = 1 << 2             // of a snapshot, see bridge.Staged
+	flagHeld        = format.TypedHeld   // of a snapshot
+	flagInFile      = format.TypedInFile // of a snapshot
 )
 
 // envelope is a command as it is in the log.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
@@ -20,11 +22,16 @@ var ErrCursor = errors.New("the feed can't continue from this cursor")
 
 // Event is what a command has given to [Log.Append].
 type Event[T any] struct {
-	// Cursor is the place just after the event. It also serves as the event's unique id.
+	// Cursor is the place just after the event. An event that is sent again has the same cursor.
 	Cursor Cursor    `json:"cursor"`
 	Time   time.Time `json:"time"` // of the command's entry
 	Key    string    `json:"key"`
 	Value  T         `json:"value"`
+	// History names the course of the group when the event was sent. It is the same on all members, through elections,
+	// restarts and moves. It changes when the group may have lost or repeated a part of its past: after a restore, an
+	// import or a forced recovery, and when a name gets a new group. Events that were sent with an earlier History may
+	// then be undone, and their commands and alarms may run again, with new cursors. Compare it only for equality.
+	History string `json:"history,omitempty" codec:"-"`
 }
 
 // Batch is what a reader of a [Feed] gets at a time.
@@ -36,20 +43,19 @@ type Batch[T any] struct {
 
 // FeedOf is a feed of events with the value T. Its methods may be called concurrently.
 type FeedOf[T any] struct {
-	name    string
-	values  *pack.Type
-	poll    *QueryOf[poll, polled]
-	deliver func(name string, send sender) error
+	*feed
+	poll *QueryOf[poll, polled]
 }
 
 // feed is a [FeedOf] as a machine sees it.
 type feed struct {
 	name       string
 	eventType  reflect.Type
+	values     *pack.Type
 	log        func(state any) *eventLog
-	answers    coder[polled]
+	answers    coder[pollAnswer]
 	receipt    *CommandOf[receipt, struct{}]
-	deliveries []string // their names
+	deliveries []destination
 }
 
 // Feed registers a [Log] of the state, so that readers can follow it, and the leader can deliver
@@ -78,7 +84,7 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	if err != nil {
 		panic(fmt.Sprintf("typed.Feed %q: %v", name, err))
 	}
-	f := &feed{name: name, eventType: reflect.TypeFor[T]()}
+	f := &feed{name: name, eventType: reflect.TypeFor[T](), values: values.packed}
 	f.log = func(s any) *eventLog { return &log(s.(*S)).events }
 	f.receipt = Command(app, "feed/"+name, func(s *S, _ raft.Entry, r receipt) (struct{}, error) {
 		r.apply(f.log(s))
@@ -88,15 +94,12 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
-	f.answers = query.results
-	_ = app.add(func() { // Query has checked that it is not too late
+	f.answers, _ = newCoder[pollAnswer](nil, false) // the type is our own
+	_ = app.add(func() {                            // Query has checked that it is not too late
 		query.method.feed = len(app.feeds) + 1
 		app.feeds = append(app.feeds, f)
-		app.duties = append(app.duties, f.cleaning())
 	})
-	return &FeedOf[T]{name, values, query, func(name string, send sender) error {
-		return f.addDelivery(&app.registry, name, send)
-	}}
+	return &FeedOf[T]{f, query}
 }
 
 // Follow yields the events after a cursor whose keys begin with prefix, in order, and each once.
@@ -108,9 +111,9 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 //		cursor = batch.Cursor
 //	}
 //
-// The first batch comes at once, and while nothing happens another one every few seconds. Those
-// have no events, and keep the cursor from falling behind. A reader that waits costs nothing to
-// commands with other keys, and lets the group sleep.
+// A batch never ends between two events of one command. The first batch comes at once, and while nothing happens
+// another one every few seconds. Those have no events, and keep the cursor from falling behind. A reader that waits
+// costs nothing to commands with other keys, and lets the group sleep.
 //
 // An error is the last element. [ErrCursor] means that events would be missing. After any other
 // error, such as that the member has been cut off for about ten election timeouts, follow from the
@@ -121,10 +124,10 @@ func (f *FeedOf[T]) Follow(
 	return func(yield func(Batch[T], error) bool) {
 		for p := (poll{Prefix: prefix, After: after}); ; p.Wait = true {
 			var batch Batch[T]
-			answer, err := f.ask(ctx, to, &p)
+			answer, err := f.askForWholeCommands(ctx, to, p)
 			if err == nil {
 				batch.Cursor, p.After = answer.Cursor, answer.Cursor
-				if batch.Events, err = f.decode(answer.Events); err != nil {
+				if batch.Events, err = f.decode(answer.Events, answer.History); err != nil {
 					batch, err = Batch[T]{}, querying.fail(f.poll.method, raft.NotAppended, "%w", err)
 				}
 			}
@@ -135,31 +138,46 @@ func (f *FeedOf[T]) Follow(
 	}
 }
 
-// ask has a replica answer one poll.
-func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (polled, error) {
-	if routed := routerOf(to); routed != nil {
-		call, err := f.poll.routed(routed, p, nil)
-		if call.Poll = true; err != nil {
-			return polled{}, err
-		}
-		return f.poll.ask(ctx, routed, &call, false)
+// askForWholeCommands polls until an answer ends between two commands.
+func (f *FeedOf[T]) askForWholeCommands(ctx context.Context, to Target, p poll) (pollAnswer, error) {
+	answer, err := f.ask(ctx, to, &p)
+	for err == nil && answer.Partial {
+		begun := answer.Events
+		answer, err = f.ask(ctx, to, &poll{Prefix: p.Prefix, After: answer.Cursor})
+		answer.Events = append(begun, answer.Events...)
 	}
-	r, err := f.poll.reader(to, p)
-	if err != nil {
-		return polled{}, err
-	}
-	reply, err := r.machine.Poll(ctx, r.query.name, r.arg)
-	if err != nil {
-		return polled{}, err
-	}
-	return decodeReply(querying, r.query, f.poll.results, reply)
+	return answer, err
 }
 
-func (f *FeedOf[T]) decode(encoded []Event[[]byte]) ([]Event[T], error) {
+// ask has a replica answer one poll.
+func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, error) {
+	var reply []byte
+	if routed := routerOf(to); routed != nil {
+		call, err := f.poll.routed(routed, p, nil)
+		if call.Poll = true; err == nil {
+			reply, err = routed.Query(ctx, call)
+		}
+		if err != nil {
+			return pollAnswer{}, err
+		}
+	} else {
+		r, err := f.poll.reader(to, p)
+		if err == nil {
+			reply, err = r.machine.Poll(ctx, r.query.name, r.arg)
+		}
+		if err != nil {
+			return pollAnswer{}, err
+		}
+	}
+	return decodeReply(querying, f.poll.method, f.answers, reply)
+}
+
+// decode fails for an event with a field that T lacks, because the rest of it could mean something else.
+func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T], error) {
 	events := make([]Event[T], len(encoded))
 	for i, e := range encoded {
-		events[i] = Event[T]{Cursor: e.Cursor, Time: e.Time, Key: e.Key}
-		if err := f.values.DecodeKnown(e.Value, &events[i].Value); err != nil {
+		events[i] = Event[T]{Cursor: e.Cursor, Time: e.Time, Key: e.Key, History: history}
+		if err := f.values.Decode(e.Value, &events[i].Value); err != nil {
 			return nil, fmt.Errorf("%w: this program can't read event %s of the feed %q: %w",
 				raft.ErrFormat, e.Cursor, f.name, err)
 		}
@@ -167,32 +185,62 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte]) ([]Event[T], error) {
 	return events, nil
 }
 
-// Deliver has the leader of each group pass the feed's events to send: in order, and at least once.
-// Call it before the first member starts, in the same way in all processes. The name tells the
-// deliveries of a feed apart; a new one begins with the oldest event that is left.
+// Deliver has the leader of each group pass the feed's events to send: in order, and at least once. One call has all
+// events of a command. Call Deliver before the first member starts, in the same way in all processes. The name tells
+// the deliveries of a feed apart; a new one begins with the oldest event that is left.
 //
-// After an error or a panic, send gets those events again, fewer at a time and after a pause that
-// grows to 15 seconds. Its context ends after a minute, or when the member no longer leads. Events
-// are also repeated after an election or a restore, so let the receiver skip the [Event].Cursor
-// that it has seen. A former leader's last call may arrive late.
+// After an error or a panic, send gets those events again, fewer commands at a time and after a pause that grows to 15
+// seconds. Its context ends after a minute, or when the member no longer leads. Events are also repeated after an
+// election, and a former leader's last call may arrive late. Such a repeat has the same [Event].Cursor.
 //
-// No event is dropped before it is delivered. When one has waited for a minute, the verdict warns.
-// When eight times the limit of the [Log] is waiting, the group refuses commands with
-// [raft.ErrBusy] until send succeeds. To give events up instead, let send return nil for those that
-// are too old.
+// After a restore, an alarm rings again and a client may repeat a command, and their events have new cursors. The
+// receiver learns of the restore from [Event].History. For an effect that must happen once, such as a payment, put an
+// id from the state into the event, and let the receiver skip the ids that it has seen.
 //
-// Deliver panics if the name is taken, or if a member has started.
+// No event is dropped before it is delivered, and deleting a group waits for its events. When one has waited for a
+// minute, the verdict warns. When eight times the limit of the [Log] is waiting, the group refuses the commands that
+// append to it with [raft.ErrBusy], until send succeeds or [Log.SetLimit] makes room. To give events up instead, let
+// send return nil for those that are too old.
+//
+// Deliver panics if the name is taken, or if a member has started. In a test, use [FeedOf.WithDelivery].
 func (f *FeedOf[T]) Deliver(
 	name string, send func(ctx context.Context, group string, events []Event[T]) error,
 ) {
-	err := f.deliver(name, func(ctx context.Context, group string, encoded []Event[[]byte]) error {
-		events, err := f.decode(encoded)
+	if err := f.addDelivery(destination{name, f.sender(send)}); err != nil {
+		panic(fmt.Sprintf("typed: Deliver %q of the feed %q: %v", name, f.name, err))
+	}
+}
+
+// WithDelivery returns a function like newMachine whose machines have a delivery of their own, in place of the one with
+// that name that [FeedOf.Deliver] may have registered. So each test of a shared application can have its own receiver:
+//
+//	g := rafttest.New(t, 3, changes.WithDelivery(app.NewMachine, "webhook", send))
+//
+// The function panics if newMachine returns a machine of another application.
+func (f *FeedOf[T]) WithDelivery(
+	newMachine func() fsm.StateMachine, name string, send func(ctx context.Context, group string, events []Event[T]) error,
+) func() fsm.StateMachine {
+	return func() fsm.StateMachine {
+		sm := newMachine()
+		m := bridge.Find[interface {
+			registry() *registry
+			setDelivery(feed int, d destination)
+		}](sm)
+		if m == nil || m.registry() != f.poll.method.app {
+			panic(fmt.Sprintf("typed: WithDelivery %q of the feed %q: the state machine, a %T, is not from NewMachine of "+
+				"the feed's App", name, f.name, sm))
+		}
+		m.setDelivery(f.poll.method.feed-1, destination{name, f.sender(send)})
+		return sm
+	}
+}
+
+func (f *FeedOf[T]) sender(send func(context.Context, string, []Event[T]) error) sender {
+	return func(ctx context.Context, group, history string, encoded []Event[[]byte]) error {
+		events, err := f.decode(encoded, history)
 		if err != nil {
 			return err
 		}
 		return send(ctx, group, events)
-	})
-	if err != nil {
-		panic(fmt.Sprintf("typed: Deliver %q of the feed %q: %v", name, f.name, err))
 	}
 }

@@ -6,12 +6,20 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/jraft-go/jraft/raft"
 )
 
 // sender is the function of [FeedOf.Deliver].
-type sender func(ctx context.Context, group string, events []Event[[]byte]) error
+type sender func(ctx context.Context, group, history string, events []Event[[]byte]) error
+
+// destination is a delivery as the program has registered it.
+type destination struct {
+	name string
+	send sender
+}
+
+func indexOfDelivery(all []destination, name string) int {
+	return slices.IndexFunc(all, func(d destination) bool { return d.name == name })
+}
 
 // sendTimeout ends a call of a sender, whose connection may hang for good.
 const sendTimeout = time.Minute
@@ -29,8 +37,8 @@ type receipt struct {
 
 func (f *feed) newReceipt() receipt {
 	r := receipt{Deliveries: map[string]Cursor{}}
-	for _, name := range f.deliveries {
-		r.Deliveries[name] = ""
+	for _, d := range f.deliveries {
+		r.Deliveries[d.name] = ""
 	}
 	return r
 }
@@ -46,21 +54,12 @@ func (r receipt) apply(l *eventLog) {
 	l.trim(l.maxBytes())
 }
 
-func (f *feed) addDelivery(app *registry, name string, send sender) error {
+func (f *feed) addDelivery(d destination) error {
 	var taken bool
-	err := app.add(func() {
-		if taken = slices.Contains(f.deliveries, name); taken {
-			return
+	err := f.receipt.method.app.add(func() {
+		if taken = indexOfDelivery(f.deliveries, d.name) >= 0; !taken {
+			f.deliveries = append(f.deliveries, d)
 		}
-		f.deliveries = append(f.deliveries, name)
-		app.duties = append(app.duties, duty{
-			name: fmt.Sprintf("the delivery %q of the feed %q", name, f.name), warning: warnDelivery,
-			begin: func(a *actor, w *worker) step {
-				d := &delivery{actor: a, worker: w, feed: f, name: name, send: send}
-				d.most = maxBatchEvents
-				return d.step
-			},
-		})
 	})
 	if taken {
 		return errors.New("the name is taken")
@@ -68,13 +67,39 @@ func (f *feed) addDelivery(app *registry, name string, send sender) error {
 	return err
 }
 
+// setDelivery adds or replaces a delivery of this machine alone. No member may have the machine yet.
+func (a *actor) setDelivery(feed int, d destination) {
+	f := *a.feeds[feed]
+	f.deliveries = slices.Clone(f.deliveries)
+	if i := indexOfDelivery(f.deliveries, d.name); i >= 0 {
+		f.deliveries[i] = d
+	} else {
+		f.deliveries = append(f.deliveries, d)
+	}
+	a.feeds = slices.Clone(a.feeds)
+	a.feeds[feed] = &f
+}
+
+// duties returns the cleaning of the feed, and its deliveries.
+func (f *feed) duties() []duty {
+	all := []duty{f.cleaning()}
+	for _, to := range f.deliveries {
+		all = append(all, duty{
+			name: fmt.Sprintf("the delivery %q of the feed %q", to.name, f.name), warning: warnDelivery,
+			begin: func(a *actor, w *worker) step {
+				return (&delivery{actor: a, worker: w, feed: f, destination: to, most: maxBatchEvents}).step
+			},
+		})
+	}
+	return all
+}
+
 // delivery is a [FeedOf.Deliver] on a leader.
 type delivery struct {
 	actor  *actor
 	worker *worker
 	feed   *feed
-	name   string
-	send   sender
+	destination
 
 	current bool     // the state has the receipts of earlier leaders
 	most    int      // events in a call of send
@@ -90,11 +115,16 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	var (
-		events []Event[[]byte]
-		upTo   position
+		events  []Event[[]byte]
+		upTo    position
+		history string
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
+		if d.actor.Held() {
+			return // a held backup has replaced the state since this step began
+		}
 		l := d.feed.log(s)
+		history = d.actor.history()
 		p, _ := l.progressOf(d.name)
 		events, upTo = l.read(l.at(p.count), "", d.most)
 		d.report(l, p)
@@ -113,7 +143,7 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	// a failure, which may be a panic, halves the batch.
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
-	if err := d.call(ctx, events); err != nil {
+	if err := d.call(ctx, history, events); err != nil {
 		return 0, err
 	}
 	d.most, d.owed = more, new(d.feed.newReceipt())
@@ -123,11 +153,11 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 
 // call calls the sender. One that hangs is left behind only when the term has ended, so a leader
 // has one call at a time.
-func (d *delivery) call(term context.Context, events []Event[[]byte]) error {
+func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
 	done := make(chan error, 1)
-	send := func() error { return d.send(ctx, d.actor.group(), events) }
+	send := func() error { return d.send(ctx, d.actor.group(), history, events) }
 	go func() { done <- d.worker.guard(send) }()
 	select {
 	case err := <-done:
@@ -157,7 +187,7 @@ func (d *delivery) report(l *eventLog, p progress) {
 		by = max(by, tolerated)
 	}
 	d.worker.behind(by, fmt.Sprintf("%d events wait, the oldest since %s; they take %.0f%% of their "+
-		"room, and at 100%% commands are refused; repair the receiver", len(waiting),
+		"room, and at 100%% commands that append events are refused; repair the receiver", len(waiting),
 		oldest.Format(time.RFC3339), 100*share))
 }
 
@@ -167,7 +197,7 @@ func (f *feed) cleaning() duty {
 		return func(ctx context.Context) (time.Duration, error) {
 			var ended []string
 			var due bool
-			err := a.view(func(s any) { ended, due = f.needsCleaning(f.log(s)) })
+			err := a.view(func(s any) { ended, due = f.log(s).needsCleaning(f.deliveries) })
 			if err != nil || !due {
 				w.caughtUp()
 				return untilChange, err
@@ -190,54 +220,17 @@ func (f *feed) cleaning() duty {
 // needsCleaning reports whether a log has enough events to drop, or does not have the program's
 // deliveries. The next leader's program may have others. So a new one is noted with the first
 // event, and one that this program lacks is ended only when its room is used up.
-func (f *feed) needsCleaning(l *eventLog) (ended []string, due bool) {
+func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
-		if !slices.Contains(f.deliveries, p.name) && l.backlogShare(p) >= 1 {
+		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {
 			ended = append(ended, p.name)
 		}
 	}
-	for _, name := range f.deliveries {
-		if _, begun := l.findDelivery(name); !begun && len(l.events) > 0 {
+	for _, d := range deliveries {
+		if _, begun := l.findDelivery(d.name); !begun && len(l.events) > 0 {
 			due = true
 		}
 	}
 	surplus := l.bytesUpTo(l.surplus(l.maxBytes())) - l.droppedBytes
 	return ended, due || ended != nil || surplus > l.maxBytes()/4
-}
-
-// fullBacklog returns why the group takes no commands, if a delivery has used up its room.
-func (f *feed) fullBacklog(l *eventLog) error {
-	for _, name := range f.deliveries {
-		if p, _ := l.progressOf(name); l.backlogShare(p) >= 1 {
-			return fmt.Errorf("%w: %d events of the feed %q wait for the delivery %q, and there is no "+
-				"room for more; commands work again once it succeeds", raft.ErrBusy, l.count()-p.count,
-				f.name, p.name)
-		}
-	}
-	return nil
-}
-
-// feedsChanged follows a change of the state. The caller holds that for writing.
-func (a *actor) feedsChanged(state any) {
-	var refusal *error
-	for i, f := range a.app.feeds {
-		l := f.log(state)
-		a.readers[i].notify(l)
-		if err := f.fullBacklog(l); err != nil && a.member != nil { // a simulation delivers nothing
-			refusal = new(err)
-		}
-	}
-	a.backlogged.Store(refusal)
-}
-
-// admit returns why there is no room for a command. It is no part of applying, so members need not
-// agree on it.
-func (a *actor) admit(c *envelope) error {
-	refusal := a.backlogged.Load()
-	if refusal == nil || slices.ContainsFunc(a.app.feeds, func(f *feed) bool {
-		return f.receipt.method.name == string(c.name)
-	}) {
-		return nil
-	}
-	return *refusal
 }

@@ -22,25 +22,59 @@ type poll struct {
 	Wait   bool // for an event, or until the replica has checked that it would have got one
 }
 
-// polled is the answer to a [poll].
+// polled is the result with which the query of a poll is registered. Its type is a part of users' files of
+// rafttest.Schema, and of the shape that a replica of release 7 accepts, so it must not change.
 type polled Batch[[]byte]
 
-// A batch ends when it has one of these.
-const maxBatchEvents, maxBatchBytes = 1000, 256 << 10
+// pollAnswer is the answer to a [poll]. A reader of release 7 decodes it as a [polled], and skips the other fields.
+type pollAnswer struct {
+	Events  []Event[[]byte]
+	Cursor  Cursor
+	History string
+	// Partial means that the events end inside a command, so the reader must poll again to complete its batch.
+	Partial bool
+}
 
-// read returns up to most events after a position of the log, and the position to continue from.
+const (
+	// A batch exceeds neither of these, unless it has the events of only one command.
+	maxBatchEvents, maxBatchBytes = 1000, 256 << 10
+	// maxAnswerBytes is where an answer ends even inside a command, so that it fits into a message.
+	maxAnswerBytes = 4 << 20
+)
+
+// read returns the events of whole commands after a position of the log, and the position to continue from. It returns
+// more than most events only if one command has so many.
 func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], position) {
 	var batch []Event[[]byte]
 	events, bytes := l.after(p.count), 0
-	for i := 0; i < len(events) && len(batch) < most && bytes < maxBatchBytes; i++ {
-		e := &events[i]
-		if p = (position{p.count + 1, e.stamp()}); strings.HasPrefix(e.key, prefix) {
-			batch = append(batch, Event[[]byte]{p.cursor(), time.Unix(0, e.time).UTC(), e.key,
-				[]byte(e.value)})
-			bytes += len(e.key) + len(e.value)
+	for len(events) > 0 && len(batch) < most && bytes < maxBatchBytes {
+		earlier, end := len(batch), p
+		for entry := events[0].index; len(events) > 0 && events[0].index == entry; events = events[1:] {
+			e := &events[0]
+			if end = (position{end.count + 1, e.stamp()}); strings.HasPrefix(e.key, prefix) {
+				batch = append(batch,
+					Event[[]byte]{Cursor: end.cursor(), Time: time.Unix(0, e.time).UTC(), Key: e.key, Value: []byte(e.value)})
+				bytes += len(e.key) + len(e.value)
+			}
 		}
+		if earlier > 0 && (len(batch) > most || bytes > maxBatchBytes) {
+			return batch[:earlier], p
+		}
+		p = end
 	}
 	return batch, p
+}
+
+// newAnswer returns the answer with a batch, or with as much of it as fits.
+func newAnswer(events []Event[[]byte], end position, history string) pollAnswer {
+	bytes := 0
+	for i := range events {
+		if bytes >= maxAnswerBytes {
+			return pollAnswer{events[:i], events[i-1].Cursor, history, true}
+		}
+		bytes += eventOverhead + len(events[i].Key) + len(events[i].Value)
+	}
+	return pollAnswer{events, end.cursor(), history, false}
 }
 
 // Poll implements bridge.Machine.
@@ -58,21 +92,23 @@ func (a *actor) Poll(ctx context.Context, name string, arg []byte) ([]byte, erro
 	case err != nil:
 		return nil, err
 	}
-	return resultReply(a.app.feeds[q.feed-1].answers, &answer), nil
+	return resultReply(a.feeds[q.feed-1].answers, &answer), nil
 }
 
-func (a *actor) poll(ctx context.Context, feed int, p poll) (polled, error) {
+func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) {
 	at, valid := p.After.position()
 	if !valid && p.After != "" {
-		return polled{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
+		return pollAnswer{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
 	}
 	readers := &a.readers[feed]
 	for current := false; ; { // current: the member has caught up since it was asked
 		var events []Event[[]byte]
+		var history string
 		var gap error
 		var waiting *waiting
 		err := a.viewFor(ctx, func(s any) {
-			l := a.app.feeds[feed].log(s)
+			l := a.feeds[feed].log(s)
+			history = a.history()
 			if !valid && current {
 				at, valid = l.end(), true
 			}
@@ -84,21 +120,21 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (polled, error) {
 		})
 		switch {
 		case err != nil:
-			return polled{}, err
+			return pollAnswer{}, err
 		case gap != nil && current:
-			return polled{}, gap
+			return pollAnswer{}, gap
 		case gap != nil || !valid: // this member may be behind the one that has made the cursor
 			err, current = a.catchUp(ctx), true
 		case waiting == nil:
-			return polled{events, at.cursor()}, nil
+			return newAnswer(events, at, history), nil
 		default:
 			var news bool
 			if at, news = a.await(ctx, readers, waiting); !news {
-				return polled{nil, at.cursor()}, a.checkContact(ctx)
+				return pollAnswer{Cursor: at.cursor()}, a.checkContact(ctx)
 			}
 		}
 		if err != nil {
-			return polled{}, err
+			return pollAnswer{}, err
 		}
 	}
 }

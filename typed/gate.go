@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,7 +23,7 @@ const maxSchemaBytes = 6000
 type schema struct {
 	data    string
 	flags   byte          // those of its snapshots
-	outline *pack.Outline // the argument of each command, and the state under an empty name
+	outline *pack.Outline // the argument of each command, the state under an empty name, and see eventsName
 }
 
 // schemas are those that an application knows.
@@ -34,12 +35,17 @@ type schemas struct {
 }
 
 // newSchema returns the schema of an application. If that would be too large, it says nothing about
-// the state, and then nothing about arguments.
+// events, then nothing about the state, and then nothing about arguments.
 func (r *registry) newSchema() *schema {
-	types := []pack.Named{{GoType: r.state.goType}}
-	if r.state.unfit == nil && r.codec == nil {
-		types[0].Type = r.state.packed
+	var types []pack.Named
+	for _, f := range slices.SortedFunc(slices.Values(r.feeds), func(a, b *feed) int { return cmp.Compare(a.name, b.name) }) {
+		types = append(types, pack.Named{Name: string(eventsName(f.name)), Type: f.values, GoType: f.eventType})
 	}
+	state := pack.Named{GoType: r.state.goType}
+	if r.state.unfit == nil && r.codec == nil {
+		state.Type = r.state.packed
+	}
+	types = append(append(types, state), controlTypes...)
 	for _, name := range slices.Sorted(maps.Keys(r.commands)) {
 		c := r.commands[name]
 		types = append(types, pack.Named{Name: name, Type: c.arg, GoType: c.argType})
@@ -49,7 +55,7 @@ func (r *registry) newSchema() *schema {
 	}
 	s := &schema{}
 	s.flags = flag(r.codec != nil, flagOwnCodec) | flag(r.state.savesItself, flagOwnSnapshot)
-	for _, unsaid := range []int{0, 1, len(types)} {
+	for _, unsaid := range []int{0, len(r.feeds), len(r.feeds) + 1, len(types)} {
 		for i := range unsaid {
 			types[i].Type = nil
 		}
@@ -120,6 +126,9 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	if len(c.name) == 0 || !s.outline.Has(c.name) {
 		return fmt.Errorf("there is no command %.255q", c.name)
+	}
+	if isControl(c.name) {
+		return nil // it has no codec
 	}
 	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
 		return errOtherCodec

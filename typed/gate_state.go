@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 // checkSaved returns why a state may be neither saved nor compared: half of the voters run earlier
 // programs that could not go on with it. Fewer don't count, or a member that is gone would keep the
 // others from compacting their logs. Nor do later programs, so a canary holds nobody back.
-func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, digest bool) error {
+func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
 	for _, p := range o.list {
@@ -65,10 +66,13 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, digest b
 			continue
 		}
 		err := p.checkState(ctx, o.own.flags, encoded.draft)
+		if err == nil {
+			err = p.checkEvents(events)
+		}
 		// Even one member that can't encode this state would seem to have diverged.
 		incomparable := digest && err != nil && encoded.draft != nil
-		if err == nil && o.own.flags&flagOwnSnapshot == 0 && !o.own.outline.Holds(nil, p.outline) {
-			err = errors.New("this program has removed a field of the state, or changed its type")
+		if err == nil {
+			err = o.own.checkKeeps(p.schema, events)
 		}
 		if err == nil {
 			continue
@@ -83,9 +87,9 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, digest b
 }
 
 // checkBackup returns an error unless every member could restore a state.
-func (o otherPrograms) checkBackup(flags byte, state []byte) error {
+func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents) error {
 	for _, p := range o.list {
-		if err := p.checkState(context.Background(), flags, pack.Finished(state)); err != nil {
+		if err := cmp.Or(p.checkState(context.Background(), flags, pack.Finished(state)), p.checkEvents(events)); err != nil {
 			return fmt.Errorf("typed: %w: the program of %v could not restore the backup: %w",
 				raft.ErrVersion, p.members, err)
 		}

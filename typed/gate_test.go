@@ -128,7 +128,11 @@ func TestANewCommandWaitsForTheLastMember(t *testing.T) {
 func TestTheGateRefusesOtherBytesAndIgnoresLaterSchemas(t *testing.T) {
 	s := newShops()
 	own, check := bridge.GateOf("n1", s.app1.NewMachine())
-	golden(t, "schema", []byte(own))
+	golden(t, "schema-release-8", []byte(own))
+	earlier := schemaOfRelease7()
+	require.NoError(t, check(s.order1.Encode(order1{"tea", 1}), earlier, 0))
+	require.ErrorContains(t, check([]byte(bridge.Release), earlier, 0), "there is no command")
+	require.NoError(t, check([]byte(bridge.Release), own, 0))
 	require.NoError(t, check(nil, own, 0), "a barrier")
 	require.ErrorIs(t, check([]byte("no command"), own, 0), raft.ErrFormat)
 	order := s.order1.Encode(order1{"tea", 1})

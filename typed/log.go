@@ -20,9 +20,12 @@ import (
 // Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and
 // the oldest events make room. The zero value is an empty log.
 //
-// It keeps the latest 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded
-// value and 64 bytes. The leader drops older events when they take a quarter as much, but none that
+// Its limit is 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded value and 64 bytes. Once
+// the log is a quarter above its limit, the leader drops the oldest events until the rest fit. It drops no event that
 // a delivery still needs, see [FeedOf.Deliver].
+//
+// T may change only as the state may: a member refuses a snapshot whose events have a field that T lacks. To get rid of
+// a field, see [Log.Rewrite].
 type Log[T any] struct{ events eventLog }
 
 // Append adds an event. Call it from a command or an alarm, with their entry. Readers can ask for
@@ -32,7 +35,7 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 	t, err := eventType[T]()
 	var encoded []byte
 	if err == nil {
-		encoded, err = t.Append(nil, &value)
+		encoded, err = t.packed.Append(nil, &value)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("typed: an event can't be stored: %v", err))
@@ -47,30 +50,75 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 func (l *Log[T]) End() Cursor { return l.events.end().cursor() }
 
 // SetLimit sets how many bytes of events the log keeps; 0 is the default. The limit is a part of
-// the state, so call it from a command.
+// the state, so call it from a command. A command that never appends events is accepted even when the backlog of a
+// delivery is full, so that it can make room.
 func (l *Log[T]) SetLimit(bytes int) { l.events.limit = uint64(max(bytes, 0)) }
+
+// Rewrite calls f for each event that the log still has, and stores the value that f leaves. Call it from a command, to
+// move the data of a field that a later release removes from T. Cursors stay valid, and no event is delivered again.
+// Rewrite panics if a value can't be decoded, or can't be encoded again.
+func (l *Log[T]) Rewrite(f func(key string, value *T)) {
+	t, err := eventType[T]()
+	next := l.events
+	next.events = make([]storedEvent, 0, len(l.events.events)) // a snapshot in progress may share the old array
+	for i := 0; i < len(l.events.events) && err == nil; i++ {
+		e, value := l.events.events[i], new(T)
+		var encoded []byte
+		if err = t.packed.Decode([]byte(e.value), value); err == nil {
+			f(e.key, value)
+			encoded, err = t.packed.Append(nil, value)
+		}
+		e.value = string(encoded)
+		next.push(e)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("typed: an event can't be rewritten: %v", err))
+	}
+	l.events = next
+}
 
 // MarshalBinary implements [encoding.BinaryMarshaler].
 func (l *Log[T]) MarshalBinary() ([]byte, error) { return l.events.encode(), nil }
 
-// UnmarshalBinary implements [encoding.BinaryUnmarshaler].
-func (l *Log[T]) UnmarshalBinary(b []byte) (err error) {
-	l.events, err = decodeLog(b)
-	return err
+// UnmarshalBinary implements [encoding.BinaryUnmarshaler]. It fails if an event does not fit into T.
+func (l *Log[T]) UnmarshalBinary(b []byte) error {
+	events, err := decodeLog(b)
+	if err != nil {
+		return err
+	}
+	// If T can't be stored, Append has never worked. The check calls no method of T, so it accepts all that Append has
+	// written with the same type.
+	if t, unfit := eventType[T](); unfit == nil {
+		if err := events.check(t.outline, nil); err != nil {
+			return fmt.Errorf("%w; keep the earlier form of the type until Log.Rewrite has converted the events", err)
+		}
+	}
+	l.events = events
+	return nil
 }
 
-var eventTypes sync.Map // a *pack.Type for each reflect.Type
+// valueType says how the values of events are written.
+type valueType struct {
+	packed *pack.Type
+	// outline has the type under the empty name.
+	outline *pack.Outline
+}
+
+var eventTypes sync.Map // a *valueType for each reflect.Type
 
 // eventType returns how the values of events are written, or why they would not survive.
-func eventType[T any]() (*pack.Type, error) {
-	if t, known := eventTypes.Load(reflect.TypeFor[T]()); known {
-		return t.(*pack.Type), nil
+func eventType[T any]() (*valueType, error) {
+	goType := reflect.TypeFor[T]()
+	if t, known := eventTypes.Load(goType); known {
+		return t.(*valueType), nil
 	}
-	t, err := pack.Compile(reflect.TypeFor[T](), pack.Rules{})
-	if err == nil {
-		eventTypes.Store(reflect.TypeFor[T](), t)
+	packed, err := pack.Compile(goType, pack.Rules{})
+	if err != nil {
+		return nil, err
 	}
-	return t, err
+	t := &valueType{packed, pack.NewOutline([]pack.Named{{Type: packed, GoType: goType}})}
+	eventTypes.Store(goType, t)
+	return t, nil
 }
 
 // Cursor is a place in a [Feed]: just after an event, or before the first one. It is a short text
@@ -101,7 +149,7 @@ const (
 	// backlogFactor is by how much events that are not delivered may exceed the limit. From then on,
 	// commands are refused.
 	backlogFactor = 8
-	// untendedFactor bounds a log that no leader trims, because it has no feed or no member. It lies
+	// untendedFactor bounds a log that no leader trims, as in a simulation or a held group. It lies
 	// far beyond the point from which commands are refused for a delivery's sake.
 	untendedFactor = 4 * backlogFactor
 )

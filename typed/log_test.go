@@ -165,3 +165,27 @@ func FuzzLog(f *testing.F) {
 		l.read(l.dropped, "", maxBatchEvents)
 	})
 }
+
+// A reader on a process with an earlier program may be sent such an event.
+func TestEventIsNotDecodedWithoutOneOfItsFields(t *testing.T) {
+	type payment struct{ Euros int }
+	type state struct{ Payments Log[payment] }
+	f := Feed(New[state](), "payments", func(s *state) *Log[payment] { return &s.Payments })
+	_, err := f.decode([]Event[[]byte]{{Value: []byte("\x81\xa5Cents\x05")}}, "")
+	require.ErrorIs(t, err, raft.ErrFormat)
+	require.ErrorContains(t, err, `has no field "Cents"`)
+}
+
+func TestRewriteLeavesAPinnedLogAndAllCursorsAlone(t *testing.T) {
+	var l Log[string]
+	require.NoError(t, l.UnmarshalBinary(sampleLog()))
+	end, pinned := l.End(), l.events
+	l.Rewrite(func(key string, value *string) { *value += key })
+	require.Equal(t, sampleLog(), pinned.encode())
+	require.Equal(t, end, l.End())
+	require.Equal(t, pinned.deliveries, l.events.deliveries)
+	require.Equal(t, "\xa2vc", l.events.events[1].value)
+	again, err := decodeLog(l.events.encode())
+	require.NoError(t, err)
+	require.Equal(t, l.events, again, "a member that restores it counts the same bytes")
+}

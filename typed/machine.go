@@ -64,6 +64,7 @@ func (m *machine) OnConfiguration(c raft.Configuration) {
 	m.zeros = digestZeros(&c)
 	m.noteAtomicSupport(&c)
 	m.followZones(&c)
+	m.noteConfiguration(&c)
 	if c.Verification.Pending == c.Index {
 		m.comparer.setChanged(false)
 	}
@@ -124,6 +125,9 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	c, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return nil, err
+	}
+	if reply, ok := m.applyOwn(&c); ok {
+		return reply, nil
 	}
 	if version := m.version.Load(); c.since > version { // it has gone past the gate of the leader, see [CommandOf.Encode]
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
@@ -187,6 +191,7 @@ func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
 	}
 	m.app.state.makeMaps(m.state)
+	m.noteAppends(m.state, command, e.Index)
 	return reply, nil
 }
 

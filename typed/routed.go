@@ -91,7 +91,7 @@ func (m *machine) Check(cmd []byte) error {
 	switch c, err := decodeEnvelope(cmd); {
 	case err != nil:
 		return bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
-	case m.app.commands[string(c.name)] == nil:
+	case m.app.commands[string(c.name)] == nil && !isControl(c.name):
 		return fmt.Errorf("%w: the program of the group's leader has no command %q", raft.ErrVersion,
 			c.name)
 	}

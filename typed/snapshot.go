@@ -8,14 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-const snapshotMagic = "\xc1typed"
+const snapshotMagic = format.TypedMagic
 
 // Snapshot implements [fsm.StateMachine].
 func (m *machine) Snapshot() (fsm.Saver, error) {
@@ -30,7 +32,7 @@ func (m *machine) Snapshot() (fsm.Saver, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := m.saver(state)
+	s := m.saverOfDraft(state)
 	s.found = m.inspectAll(state.draft)
 	return s, nil
 }
@@ -78,11 +80,18 @@ func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, e
 	return m.saver(state), nil
 }
 
+func (m *machine) saverOfDraft(state encodedState) *saver {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.saver(state)
+}
+
+// saver adds the rest of a snapshot to a state that was just pinned. The caller holds the state.
 func (m *machine) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
-		flag(m.AwaitsBackup(), flagStaged)
+		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld)
 	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others,
-		inspections: &m.inspections}
+		events: m.app.eventsOf(m.state), inspections: &m.inspections}
 }
 
 // saver writes the keys, and then the state.
@@ -92,6 +101,7 @@ type saver struct {
 	state fsm.Saver
 
 	others otherPrograms
+	events []feedEvents // to be checked for the others
 	digest bool
 	found  *pack.Inspection // to be finished; nil: none
 	*inspections
@@ -100,7 +110,7 @@ type saver struct {
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 	s.noteLosses(s.found)
 	s.found = nil
-	if err := s.others.checkSaved(ctx, s.state, s.digest); err != nil {
+	if err := s.others.checkSaved(ctx, s.state, s.events, s.digest); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
 	head := bufio.NewWriter(w)
@@ -128,7 +138,7 @@ func (m digester) Digest() (pinned fsm.Saver, err error) {
 		if err != nil {
 			return nil, err
 		}
-		pinned = m.saver(encodedState{draft: state.draft})
+		pinned = m.saverOfDraft(encodedState{draft: state.draft})
 	}
 	if s, ok := pinned.(*saver); ok {
 		s.keys.replies, s.digest = nil, true
@@ -149,11 +159,18 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	}
 	m.app.state.derive(state)
 	m.app.state.setReadOnly(state, true)
+	if flags&(flagHeld|flagStaged) != 0 {
+		m.suspendBackground()
+	}
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
 	m.staged.Store(flags&flagStaged != 0)
+	if m.member != nil { // a test without a member may pass a reader that is only a stream
+		m.restored = r.Meta().Restored
+	}
+	m.setHeld(flags&flagHeld != 0)
 	m.pressure.note(&m.keys, m.app.limits)
 	m.feedsChanged(m.state)
 	return nil
@@ -165,6 +182,11 @@ func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 	if err == nil && flags&flagStaged != 0 {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
 	}
+	if err == nil && flags&flagHeld != 0 {
+		if err = m.conf.Load().checkUpgraded(); err != nil {
+			err = fmt.Errorf("typed: the group can't be held: %w", err)
+		}
+	}
 	return err
 }
 
@@ -173,6 +195,17 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyTable, byte, e
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
+	if err == nil && flags&flagInFile != 0 { // see snapshot.HoldExport
+		var file io.ReadCloser
+		if file, err = r.OpenFile(format.TypedFile); err != nil {
+			return nil, keys, flags, fmt.Errorf("typed: read a held backup: %w", err)
+		}
+		defer file.Close()
+		stream.Reader, rest = file, bufio.NewReader(stream)
+		held := flags & flagHeld
+		flags, keys, err = readHead(rest)
+		flags |= held
+	}
 	state := m.app.state.zero()
 	var encoded bytes.Buffer // only to check it for other programs
 	switch {
@@ -203,7 +236,11 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyTable, byte, e
 		return nil, keys, flags, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; "+
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
-		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes())
+		var events []feedEvents
+		if _, checksItself := state.(fsm.BackupChecker); !checksItself { // otherwise the state is still empty
+			events = m.app.eventsOf(state)
+		}
+		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes(), events)
 	}
 	m.app.state.makeMaps(state)
 	return state, keys, flags, nil
@@ -215,10 +252,12 @@ func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:n]) != snapshotMagic {
 		return 0, keys, errors.New("it was not written by package typed")
 	}
-	if err := checkFormat(head[n], head[n+1]&^flagStaged); err != nil {
+	if err := checkFormat(head[n], head[n+1]&^(flagStaged|flagHeld|flagInFile)); err != nil {
 		return 0, keys, err
 	}
-	keys, err = readKeys(r)
+	if head[n+1]&flagInFile == 0 {
+		keys, err = readKeys(r)
+	}
 	return head[n+1], keys, err
 }
 
@@ -257,3 +296,8 @@ type stateReader struct {
 }
 
 func (r stateReader) Read(p []byte) (int, error) { return r.rest.Read(p) }
+
+// Files hides the file that holds the stream of a held backup.
+func (r stateReader) Files() []string {
+	return slices.DeleteFunc(r.SnapshotReader.Files(), func(name string) bool { return name == format.TypedFile })
+}

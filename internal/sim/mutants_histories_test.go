@@ -154,7 +154,7 @@ var historyMutants = []mutant{
 			"o.Peers = []raft.Peer{{ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr()}}"}}},
 	{"a repeated creation starts over", "cluster/groups.go", [][2]string{
 		{"outcome, err := c.create(ctx, name)",
-			"_, _ = c.delete(ctx, name); outcome, err := c.create(ctx, name)"}}},
+			"_, _ = c.delete(ctx, name, false); outcome, err := c.create(ctx, name)"}}},
 	{"a creation is done before it is founded", "cluster/groups.go", [][2]string{
 		{"now.Phase == directory.Ready ||", "now.Phase != directory.Placing ||"}}},
 	{"a routed command never has an open outcome", "cluster/route_search.go", [][2]string{
@@ -219,7 +219,7 @@ var historyMutants = []mutant{
 	{"a replica that is behind refuses a cursor", "typed/feed_poll.go", [][2]string{
 		{"case gap != nil && current:", "case gap != nil:"}}},
 	{"a delivery that has failed counts as done", "typed/feed_delivery.go", [][2]string{
-		{"if err := d.call(ctx, events); err != nil {", "if err := d.call(ctx, events); false {"}}},
+		{"if err := d.call(ctx, history, events); err != nil {", "if err := d.call(ctx, history, events); false {"}}},
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
 		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
 			"&receipt{Deliveries: map[string]Cursor{d.name: upTo.cursor()}}"}}},

@@ -1,0 +1,118 @@
+package typed
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// Background registers work that runs beside every member of the application, leader or not: in a
+// cluster, once for each replica. It is for what neither an [Alarm] nor a [Feed] can do, such as
+// filling a cache. Call it before the first member starts.
+//
+// f is called in a goroutine of its own when the member has started, with the name of its group.
+// The context ends when the member does, and whatever stops the member waits for f to return. A
+// panic is logged, and f is not called again.
+//
+// f does not run beside a state that is held. Its context ends before the member loads such a state, and it is called
+// anew after [Release].
+func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
+	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
+		panic(fmt.Sprintf("typed.Background: %v", err))
+	}
+}
+
+// backgroundWork is the [Background] work of one member. It runs while the member is started and not suspended.
+type backgroundWork struct {
+	mu        sync.Mutex
+	started   bool
+	suspended bool
+	// cancel ends the context of the calls. It is nil while the work does not run.
+	cancel context.CancelFunc
+	// calls has the latest call of each function. It is nil until the work first runs.
+	calls []*backgroundCall
+}
+
+type backgroundCall struct {
+	done chan struct{}
+	// returned is valid once done is closed. It is false if this call or an earlier one has panicked.
+	returned bool
+}
+
+// Started implements bridge.Actor.
+func (a *actor) Started() {
+	a.background.mu.Lock()
+	defer a.background.mu.Unlock()
+	a.background.started = true
+	a.runBackground()
+}
+
+// resumeBackground undoes suspendBackground. It does not wait.
+func (a *actor) resumeBackground() {
+	a.background.mu.Lock()
+	defer a.background.mu.Unlock()
+	a.background.suspended = false
+	a.runBackground()
+}
+
+// suspendBackground ends the background work, and waits for it. The wait is limited, because the caller holds up all
+// commands, and the work may be waiting for one.
+func (a *actor) suspendBackground() {
+	b := &a.background
+	b.mu.Lock()
+	cancel, calls := b.cancel, b.calls
+	b.suspended, b.cancel = true, nil
+	b.mu.Unlock()
+	if cancel == nil {
+		return
+	}
+	cancel()
+	limit := time.After(sendGrace)
+	for _, call := range calls {
+		select {
+		case <-call.done:
+		case <-limit:
+			a.member.Logger().Error("typed: background work ignores the end of its context, and is left running " +
+				"although the group is held; correct the program")
+			return
+		}
+	}
+}
+
+// runBackground starts the work if it should run. The caller holds its mutex.
+func (a *actor) runBackground() {
+	b := &a.background
+	if !b.started || b.suspended || b.cancel != nil || len(a.app.background) == 0 {
+		return
+	}
+	ctx, cancel := context.WithCancel(a.member.Life())
+	former := b.calls
+	b.cancel, b.calls = cancel, nil
+	for i, f := range a.app.background {
+		call := &backgroundCall{done: make(chan struct{})}
+		b.calls = append(b.calls, call)
+		a.member.Go(func() {
+			defer close(call.done)
+			if former != nil {
+				if <-former[i].done; !former[i].returned {
+					return
+				}
+			}
+			defer a.recoverBackground()
+			f(ctx, a.group(), a.member.Node())
+			call.returned = true
+		})
+	}
+}
+
+func (a *actor) recoverBackground() {
+	if p := recover(); p != nil {
+		a.panicked.Store(new(fmt.Sprint(p)))
+		a.member.Logger().Error("typed: background work has panicked, and has ended; correct the program",
+			"panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+	}
+}

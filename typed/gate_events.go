@@ -1,0 +1,66 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// To the outline of the state a Log is only bytes. So a schema also has the type of each feed's events, and the events
+// get the same checks as the rest of the state.
+
+// eventsName returns the name under which a schema has the type of a feed's events.
+func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
+
+// feedEvents is the log of a feed, as it was when a snapshot began.
+type feedEvents struct {
+	feed string
+	log  eventLog
+}
+
+// eventsOf returns the logs of all feeds. It copies no event.
+func (r *registry) eventsOf(state any) (all []feedEvents) {
+	for _, f := range r.feeds {
+		all = append(all, feedEvents{f.name, *f.log(state)})
+	}
+	return all
+}
+
+// checkEvents returns why a program with this schema could not read all events. A schema of release 7 does not say.
+func (s *schema) checkEvents(all []feedEvents) error {
+	for i := range all {
+		if name := eventsName(all[i].feed); s.outline.Has(name) {
+			if err := all[i].log.check(s.outline, name); err != nil {
+				return fmt.Errorf("in the feed %q, %w", all[i].feed, err)
+			}
+		}
+	}
+	return nil
+}
+
+// checkKeeps returns an error if this schema's program has no place for something that an earlier one may have stored.
+func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
+	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
+		return errors.New("this program has removed a field of the state, or changed its type")
+	}
+	for i := range feeds {
+		if name := eventsName(feeds[i].feed); s.outline.Has(name) && !s.outline.Holds(name, earlier.outline) {
+			return fmt.Errorf("this program has removed a field of the events of the feed %q, or changed its type",
+				feeds[i].feed)
+		}
+	}
+	return nil
+}
+
+// check returns an error unless every event fits the type that has this name in an outline.
+func (l *eventLog) check(o *pack.Outline, name []byte) error {
+	var value []byte
+	for i := range l.events {
+		value = append(value[:0], l.events[i].value...)
+		if err := o.Check(name, value); err != nil {
+			return fmt.Errorf("event %d, of entry %d: %w", l.dropped.count+uint64(i)+1, l.events[i].index, err)
+		}
+	}
+	return nil
+}

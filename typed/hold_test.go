@@ -1,0 +1,222 @@
+package typed_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// actingApp is a leasesApp with a delivery and background work, which records what they do.
+type actingApp struct {
+	*leasesApp
+	sent            recorder[Change]
+	started, active atomic.Int32 // calls of the background work
+}
+
+func newActingApp() *actingApp {
+	a := &actingApp{leasesApp: newLeases()}
+	a.changes.Deliver("hook", a.sent.send)
+	typed.Background(a.App, func(ctx context.Context, _ string, _ *node.Node) {
+		a.started.Add(1)
+		a.active.Add(1)
+		defer a.active.Add(-1)
+		<-ctx.Done()
+	})
+	return a
+}
+
+func backupOf(t *testing.T, n *node.Node) []byte {
+	var b bytes.Buffer
+	must(n.Backup(t.Context(), &b))
+	return b.Bytes()
+}
+
+func held(backup []byte) io.Reader { return must(snapshot.HoldExport(bytes.NewReader(backup))) }
+
+// pendingBackup returns the backup of a group in which the grant of "a" is undelivered, and its expiry is yet to come.
+func pendingBackup(t *testing.T, g *rafttest.Group, a *actingApp) []byte {
+	a.sent.down.Store(true)
+	g.Apply(a.grant.Encode(Grant{"a", 5 * time.Second}))
+	backup := backupOf(t, leaderOf(g))
+	a.sent.down.Store(false)
+	time.Sleep(10 * time.Second)
+	return backup
+}
+
+// imported starts a group of one from a backup.
+func imported(t *testing.T, of *node.Node, backup io.Reader, sm fsm.StateMachine) *node.Node {
+	link := transport.NewNetwork(1).Transport("trial:1")
+	o := node.Options{ID: "trial", Group: of.Status().Group, Dir: t.TempDir(), Peers: []raft.Peer{{ID: "trial", Addr: "trial:1"}},
+		Transport: link, StateMachine: sm, Logger: slog.New(slog.DiscardHandler)}
+	must(node.Import(o, must(snapshot.RenameExport(backup, "", o.Group))))
+	n := must(node.Start(o))
+	t.Cleanup(func() {
+		require.NoError(t, n.Stop(context.Background()))
+		require.NoError(t, link.Close())
+	})
+	must(n.Read(t.Context()))
+	return n
+}
+
+func TestImportedGroupIsHeldUntilItsRelease(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, production, a := t.Context(), newActingApp(), newActingApp()
+		g := rafttest.New(t, 1, production.NewMachine, quiet)
+		backup := pendingBackup(t, g, production)
+
+		trial := imported(t, leaderOf(g), held(backup), a.NewMachine())
+		must(a.grant.Do(ctx, trial, Grant{"b", time.Hour}))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, []string{"a", "b"}, must(a.keys.Do(ctx, trial, none{})), "the alarm waits")
+		require.Empty(t, a.sent.events())
+		require.Zero(t, a.started.Load())
+		require.Contains(t, warning(trial, "held"), "raftctl release")
+
+		copyOfCopy := imported(t, trial, bytes.NewReader(backupOf(t, trial)), a.NewMachine())
+		require.NotEmpty(t, warning(copyOfCopy, "held"), "the backup of a held group is held")
+
+		require.NoError(t, typed.Release(ctx, trial))
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"a", "b", "-a"}, describe(a.sent.events()))
+		require.NotEqual(t, production.sent.events()[0].History, a.sent.events()[0].History)
+		require.Empty(t, warning(trial, "held"))
+		require.NoError(t, typed.Release(ctx, trial))
+		require.EqualValues(t, 1, a.started.Load())
+	})
+}
+
+func TestHoldOutlastsElectionsRestartsAndSnapshots(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, a := t.Context(), newActingApp()
+		g := rafttest.New(t, 3, a.NewMachine, quiet)
+		backup := pendingBackup(t, g, a)
+		requireHeld := func() {
+			t.Helper()
+			time.Sleep(3 * time.Second)
+			require.NotEmpty(t, warning(leaderOf(g), "held"))
+			require.Equal(t, []string{"a"}, must(a.keys.Do(ctx, leaderOf(g), none{})))
+			require.Len(t, a.sent.events(), 2)
+			require.Zero(t, a.active.Load())
+		}
+
+		require.NoError(t, g.Node("n2").Restore(ctx, held(backup)))
+		requireHeld()
+		must(a.expire.Do(ctx, leaderOf(g), none{})) // as if the leader had appended it just before the restore
+		must(leaderOf(g).TransferLeadership(ctx, ""))
+		requireHeld()
+		must(g.Node("n1").Snapshot(ctx))
+		g.PowerLoss()
+		g.Restart("n1", "n2", "n3")
+		requireHeld()
+		g.SameState()
+
+		require.NoError(t, typed.Release(ctx, g.Node("n3")))
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"a", "-a", "a", "-a"}, describe(a.sent.events()))
+		require.EqualValues(t, 3, a.active.Load())
+		g.Restart("n1") // its snapshot is held, and its log has the release
+		time.Sleep(3 * time.Second)
+		require.EqualValues(t, 3, a.active.Load())
+	})
+}
+
+func TestRestoreChangesTheHistoryOfEvents(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, a := t.Context(), newActingApp()
+		g := rafttest.New(t, 3, a.NewMachine, quiet)
+		backup := pendingBackup(t, g, a)
+		histories := map[string]bool{}
+		for range 2 { // the same backup starts another history each time
+			before := a.sent.events()
+			histories[before[len(before)-1].History] = true
+			require.NoError(t, g.Node("n1").Restore(ctx, bytes.NewReader(backup)))
+			time.Sleep(time.Second)
+			again := a.sent.events()[len(before):]
+			require.Equal(t, []string{"a", "-a"}, describe(again))
+			require.Equal(t, before[0].Cursor, again[0].Cursor, "an event of the backup keeps its cursor")
+			require.NotEqual(t, before[1].Cursor, again[1].Cursor)
+			require.NotContains(t, histories, again[0].History)
+		}
+
+		history := a.sent.events()[5].History
+		must(g.Node("n1").Snapshot(ctx))
+		g.Restart("n1", "n2") // from a snapshot, and from the log
+		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+			time.Sleep(3 * time.Second)
+			must(leaderOf(g).TransferLeadership(ctx, id))
+			a.put(g, string(id))
+			sent := a.sent.events()
+			require.Equal(t, string(id), sent[len(sent)-1].Key)
+			require.Equal(t, history, sent[len(sent)-1].History, "sent by %s", id)
+		}
+	})
+}
+
+// release7 is a machine that reports the schema which release 7 has for the same program.
+type release7 struct {
+	fsm.StateMachine
+	schema string
+}
+
+func (m release7) Gate(raft.PeerID, bool) (string, bridge.CheckCommand) {
+	return m.schema, func([]byte, string, uint32) error { return nil }
+}
+
+func TestGroupWithAMemberOfRelease7IsNotHeld(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, s := t.Context(), newShops()
+		g := newReleases(t, s.app1.NewMachine)
+		must(s.order1.Do(ctx, g.Node("n1"), order1{"tea", 1}))
+		backup := backupOf(t, g.Node("n1"))
+		g.deploy(func() fsm.StateMachine { return release7{s.app1.NewMachine(), schemaOfRelease7()} }, "n3")
+		g.lead("n1")
+		time.Sleep(time.Second)
+
+		err := g.Node("n1").Restore(ctx, held(backup))
+		requireFails(t, err, raft.ErrVersion, raft.NotAppended)
+		require.ErrorContains(t, err, "[n3] are not known to run release 8")
+		requireFails(t, typed.Release(ctx, g.Node("n1")), raft.ErrVersion, raft.NotAppended)
+
+		require.NoError(t, g.Node("n1").Restore(ctx, bytes.NewReader(backup)))
+		require.Zero(t, must(g.Node("n1").Snapshot(ctx)).Restored, "n3 would forget the restore")
+	})
+}
+
+func TestOnlyASoundTypedBackupCanBeHeld(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newLeases()
+		g := rafttest.New(t, 1, a.NewMachine, quiet)
+		a.put(g, "a")
+		backup := backupOf(t, leaderOf(g))
+		once := must(io.ReadAll(held(backup)))
+		require.NoError(t, snapshot.VerifyExport(bytes.NewReader(once)))
+		require.Equal(t, once, must(io.ReadAll(held(once))))
+		for i := range backup {
+			damaged := bytes.Clone(backup)
+			damaged[i] ^= 0x10
+			for _, input := range [][]byte{damaged, backup[:i]} {
+				r, err := snapshot.HoldExport(bytes.NewReader(input))
+				if err == nil {
+					err = snapshot.VerifyExport(r)
+				}
+				require.Error(t, err, "at byte %d", i)
+			}
+		}
+	})
+}

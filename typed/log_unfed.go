@@ -1,0 +1,98 @@
+package typed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// unfedLog is a field of the state that is a [Log], and has no [Feed]: not yet, or no longer. The leader keeps it within
+// its limit as it would for a feed without deliveries, with the library's command trimName.
+type unfedLog struct {
+	// path has the stored names of the fields that lead to the log, so it is the same in every release of a program.
+	path  string
+	index []int
+}
+
+// anyLog is a *Log of any type.
+type anyLog interface{ untyped() *eventLog }
+
+func (l *Log[T]) untyped() *eventLog { return &l.events }
+
+func (u unfedLog) in(state any) *eventLog {
+	return fieldOf(state, u.index).Addr().Interface().(anyLog).untyped()
+}
+
+// logsOf returns the exported Logs in t, and in the structs that are part of it.
+func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	if t.NumField() == 1 && t.Field(0).Type == reflect.TypeFor[eventLog]() {
+		return []unfedLog{at}
+	}
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("codec"), ",")
+		if !f.IsExported() || name == "-" {
+			continue
+		}
+		inner := unfedLog{at.path, slices.Concat(at.index, f.Index)}
+		if !f.Anonymous || name != "" {
+			inner.path = strings.TrimPrefix(at.path+"."+cmp.Or(name, f.Name), ".")
+		}
+		all = append(all, logsOf(f.Type, inner)...)
+	}
+	return all
+}
+
+// addUnfedLogs is called when the application is sealed.
+func (r *registry) addUnfedLogs() {
+	state := r.state.zero()
+	r.logs = logsOf(r.state.goType, unfedLog{})
+	if len(r.logs) > 0 && len(r.feeds) > 0 {
+		state = r.state.empty() // the function of a feed may rely on Rebuild
+	}
+	for _, u := range r.logs {
+		if !slices.ContainsFunc(r.feeds, func(f *feed) bool { return f.log(state) == u.in(state) }) {
+			r.duties = append(r.duties, duty{fmt.Sprintf("the cleaning of the Log %q", u.path), warnDelivery, u.begin})
+		}
+	}
+}
+
+func (u unfedLog) begin(a *actor, w *worker) step {
+	return func(ctx context.Context) (time.Duration, error) {
+		var due bool
+		err := a.view(func(s any) { _, due = u.in(s).needsCleaning(nil) })
+		// A new configuration wakes the worker, so it continues when the last member is upgraded.
+		if err != nil || !due || a.conf.Load().checkUpgraded() != nil {
+			w.caughtUp()
+			return untilChange, err
+		}
+		done, err := w.member.Pace(ctx)
+		if err != nil {
+			return 0, err
+		}
+		defer done()
+		trim := envelope{name: []byte(trimName), arg: []byte(u.path)}
+		_, err = w.member.Node().Apply(ctx, trim.append(nil), node.ExpectTerm(w.term))
+		return 0, err
+	}
+}
+
+// trimUnfed applies the command trimName. It does not ask whether this program has a feed for the log: members with
+// different programs must drop the same events.
+func (m *machine) trimUnfed(path string) {
+	for _, u := range m.app.logs {
+		if u.path == path {
+			l := u.in(m.state)
+			ended, _ := l.needsCleaning(nil)
+			receipt{Ended: ended}.apply(l)
+		}
+	}
+}
