@@ -70,7 +70,9 @@ func WithReady(f func() error) Option {
 //	POST /backup    the response is a backup with everything that was acknowledged before. With
 //	                stale=true it has what this member has applied, and needs no leader
 //	POST /restore   replaces the state of the whole group with the backup in the body, which
-//	                may be compressed with gzip
+//	                may be compressed with gzip. With hold=true the group is then held: it rings
+//	                no alarm, delivers no event and runs no background work
+//	POST /release   lets a held group act
 //
 // Parameters may stand in the URL or, except for /restore, in a form. A POST returns when the
 // change is complete. It takes an hour at most, or as long as timeout=30s says, whatever the time
@@ -117,7 +119,8 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"POST /snapshot": h.post(&operation{do: h.snapshot}),
 		"POST /verify":   h.post(&operation{do: h.verify}),
 		"POST /backup":   h.post(&operation{do: h.backup, parameters: []string{"stale", "diverged"}}),
-		"POST /restore":  h.post(&operation{do: h.restore, upload: true}),
+		"POST /restore":  h.post(&operation{do: h.restore, parameters: []string{"hold"}, upload: true}),
+		"POST /release":  h.post(&operation{do: h.release}),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 func (h *handler) changeMembers(
@@ -180,15 +182,25 @@ func (h *handler) restore(
 	if err := h.checkFull(); err != nil {
 		return nil, err
 	}
+	hold, err := switchOf(r, "hold")
+	if err != nil {
+		return nil, err
+	}
 	if err := h.awaitLeader(ctx); err != nil { // before all of the backup is sent
 		return nil, err
 	}
-	backup, err := backupfile.Open(r.Body)
-	if err != nil {
+	var backup io.Reader
+	if backup, err = backupfile.Open(r.Body); err != nil {
 		if errors.Is(err, raft.ErrCorrupt) && strings.Contains(r.Header.Get("Content-Type"), "form") {
 			err = fmt.Errorf("%w. With curl, use --data-binary @FILE or -T FILE: -d and -F change it", err)
 		}
 		return nil, badRequest(err)
+	}
+	if hold {
+		if backup, err = snapshot.HoldExport(backup); err != nil {
+			return nil, badRequest(err)
+		}
+		h.awaitSchemas(ctx)
 	}
 	if err := h.node.Restore(ctx, backup); err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 		parameters []string
 	}{
 		"create":  {h.create, []string{"name"}},
-		"delete":  {h.deleteGroup, []string{"name"}},
+		"delete":  {h.deleteGroup, []string{"name", "discard-events"}},
 		"stage":   {h.stage, []string{"name", "index"}},
 		"reserve": {h.reserve, []string{"name"}},
 		"adopt":   {h.adopt, []string{"group"}},
@@ -179,6 +179,13 @@ func (h *clusterHandler) deleteGroup(ctx context.Context, r *http.Request) (any,
 	name, err := only(r.Form["name"], "name")
 	if err != nil {
 		return nil, err
+	}
+	discard, err := switchOf(r, "discard-events")
+	if err != nil {
+		return nil, err
+	}
+	if discard {
+		return adminjson.Done{Done: true}, h.cluster.Discard(ctx, name)
 	}
 	return adminjson.Done{Done: true}, h.cluster.Delete(ctx, name)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -18,6 +19,8 @@ var advice = []struct {
 	code  int
 	next  string
 }{
+	{bridge.ErrUndelivered, http.StatusConflict,
+		"remove the cause and repeat the request, or add discard-events=true (raftctl delete-group --discard-events)"},
 	{raft.ErrFailed, http.StatusServiceUnavailable,
 		"use another member; remove the cause that /status names, and start this one again"},
 	{raft.ErrStopped, http.StatusServiceUnavailable, "use another member, or start this one again"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
@@ -108,6 +109,9 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	s := h.node.Status()
 	out := statusOf(&s, h.node.Health())
 	out.ReadTime = readTime
+	if m := bridge.Find[bridge.Delivering](h.node.StateMachine()); m != nil {
+		out.Undelivered = m.Undelivered()
+	}
 	if h.autopilot != nil {
 		out.Autopilot = h.autopilot()
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -164,6 +165,10 @@ func whyNotDeleted(g directory.Group) string {
 // processes return. The name can then be used for a new, empty group. If there is no such group,
 // that is no error.
 //
+// If the application has deliveries, Delete first lets them finish, and the group refuses some commands meanwhile. If
+// events still wait after a minute or when ctx ends, or the group can't tell, the error wraps [typed.ErrUndelivered],
+// and the group continues. [Cluster.Discard] deletes it anyway.
+//
 // Delete waits until ctx ends for the directory, and for a majority of the group. A group that
 // has none, or hangs, ends when every process that may have a replica has learned of the deletion,
 // or an operator has retired it. If [raft.OutcomeOf] the error is Committed, the deletion has
@@ -172,20 +177,37 @@ func whyNotDeleted(g directory.Group) string {
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	outcome, err := c.delete(ctx, name)
+	outcome, err := c.delete(ctx, name, bridge.Find[bridge.Delivering](c.router.sample).Delivers())
 	return callError("delete", name, outcome, err)
 }
 
-func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error) {
+// Discard is [Cluster.Delete] without the wait for deliveries: events that are not delivered yet are lost. Use it for
+// a copy that is held, or for a group whose receiver or whose majority is gone for good.
+func (c *Cluster) Discard(ctx context.Context, name string) error {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	outcome, err := c.delete(ctx, name, false)
+	return callError("delete", name, outcome, err)
+}
+
+func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.Outcome, error) {
 	g, err := c.lookUp(ctx, name)
 	if err != nil {
 		return raft.NotAppended, err
 	}
+	wasStaged := c.staged(name).Phase != ""
 	if err := c.discardStaged(ctx, name); err != nil {
 		return raft.Unknown, err
 	}
 	if g = c.dir.group(name); g.Phase == "" || g.Phase == directory.Restoring {
 		return raft.Committed, nil
+	}
+	if deliver {
+		if outcome, err := c.endWhenDelivered(ctx, g); err != nil && wasStaged {
+			return raft.Unknown, err
+		} else if err != nil {
+			return outcome, err
+		}
 	}
 	created := g.Created
 	err = c.propose(ctx,

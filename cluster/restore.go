@@ -141,6 +141,14 @@ func (c operated) Delete(ctx context.Context, name string) error {
 	return c.Cluster.Delete(ctx, name)
 }
 
+// Discard implements [clusterhealth.Cluster].
+func (c operated) Discard(ctx context.Context, name string) error {
+	if directory.RealName(name) != name {
+		return c.Delete(ctx, name) // a staged group has no events of its own
+	}
+	return c.Cluster.Discard(ctx, name)
+}
+
 // AwaitsBackup implements [clusterhealth.Cluster].
 func (operated) AwaitsBackup(n *node.Node) bool { return awaitsBackup(n) }
 

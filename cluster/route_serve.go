@@ -69,6 +69,8 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 	case machine == nil:
 		return groupAnswer{}, call.refuse(bridge.Final(errors.New("Options.Configure has replaced the state " +
 			"machine by one that has no method Unwrap")))
+	case isEndRequest(call):
+		return c.serveEnd(ctx, n, call)
 	case call.op == opApply:
 		return serveCommand(ctx, n, machine, call)
 	}

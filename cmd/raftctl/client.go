@@ -51,6 +51,7 @@ type client struct {
 	guide *replica
 
 	diverged bool // a backup may come from a member whose state has diverged
+	hold     bool // a group that gets a backup is held
 }
 
 // allGroups is the annotation of a command that has no use for --group.

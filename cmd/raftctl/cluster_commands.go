@@ -79,7 +79,7 @@ func (t *tool) createGroup(ctx context.Context, c *clusterClient, args []string,
 	return t.print(g, fmt.Sprintf("done. %s runs on %s", g.Name, join(g.Replicas, ", ")))
 }
 
-func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string, discard, yes bool) error {
 	if name := clusterdir.RealName(args[0]); !yes && name != args[0] {
 		return t.planned("give up the unfinished restore of " + name + ", if there is one")
 	} else if !yes {
@@ -90,7 +90,11 @@ func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string,
 		return t.planned(fmt.Sprintf("delete the group %s for good, with its data on %s", g.Name,
 			join(g.Replicas, ", ")))
 	}
-	if err := c.order(ctx, "delete", url.Values{"name": args}); err != nil {
+	order := url.Values{"name": args}
+	if discard {
+		order.Set("discard-events", "true") // a process of release 7 refuses the parameter
+	}
+	if err := c.order(ctx, "delete", order); err != nil {
 		return err
 	}
 	return t.done("The cluster has no group " + args[0])

@@ -96,7 +96,7 @@ func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput
 	if stop(); err != nil {
 		return err
 	}
-	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup")
+	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.heldNote())
 }
 
 // match finds out which groups of the backup get which names. A backup with other names than the
@@ -146,12 +146,16 @@ func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	for _, g := range list.Groups {
 		if hasProblem(g, adminjson.Restoring) {
 			r.resumed[clusterdir.RealName(g.Name)] = true
-		} else if !slices.Contains([]string{adminjson.Creating, adminjson.Deleting, adminjson.Unlisted},
-			g.State) {
+		} else if serves(g) {
 			r.existing[g.Name] = g
 		}
 	}
 	return err
+}
+
+// serves reports whether clients can reach a group by its name.
+func serves(g adminjson.ClusterGroup) bool {
+	return !slices.Contains([]string{adminjson.Creating, adminjson.Deleting, adminjson.Unlisted}, g.State)
 }
 
 // absent returns the sorted names of those groups to restore that don't exist.

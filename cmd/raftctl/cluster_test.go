@@ -29,7 +29,10 @@ import (
 )
 
 // note is the state of each group of a [site].
-type note struct{ Text string }
+type note struct {
+	Text string
+	Sent typed.Log[string] // see outbox
+}
 
 var (
 	noteApp   = typed.New[note]()
@@ -44,6 +47,7 @@ var (
 // site is a cluster that waits for raftctl bootstrap. RAFTCTL_ADDR names its first process alone.
 type site struct {
 	t        *testing.T
+	app      *typed.App[note]
 	net      *transport.Network
 	top      string
 	ids      []raft.PeerID
@@ -58,7 +62,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, replicas int, ids ...raft.PeerID) *site {
-	return &site{t: t, net: transport.NewNetwork(1), top: t.TempDir(), ids: ids, replicas: replicas,
+	return &site{t: t, app: noteApp, net: transport.NewNetwork(1), top: t.TempDir(), ids: ids, replicas: replicas,
 		cluster: "shop", up: map[raft.PeerID]*cluster.Cluster{}, stops: map[raft.PeerID]func(){}}
 }
 
@@ -76,7 +80,7 @@ func (s *site) start(ids ...raft.PeerID) *site {
 		for _, seed := range s.ids[:s.replicas] {
 			o.Seeds = append(o.Seeds, peerOf(seed).Addr)
 		}
-		c, err := cluster.Start(s.t.Context(), h, noteApp, o)
+		c, err := cluster.Start(s.t.Context(), h, s.app, o)
 		require.NoError(s.t, err)
 		s.up[id], s.stops[id] = c, sync.OnceFunc(func() {
 			require.NoError(s.t, c.Stop(context.Background()))

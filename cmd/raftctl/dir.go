@@ -290,12 +290,13 @@ func (t *tool) importCommand() *cobra.Command {
 	c := &cobra.Command{Use: "import DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Make the directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
-new group: with the same backup and the same --voter and --learner everywhere, and its own --id.
+new group: with the same backup and the same --voter, --learner and --hold everywhere, and its own --id.
 FILE may be compressed with gzip. - is the standard input. Add a witness afterwards, with
 raftctl add --witness.
 
-To try a backup, you need not stop the old group, if the new one has other addresses: members find
-each other by those in --voter and --learner. If the two groups meet, they refuse each other.`,
+To try a backup, add --hold: otherwise the new group rings the backup's alarms, and delivers its
+events. You need not stop the old group, if the new one has other addresses: members find each
+other by those in --voter and --learner. If the two groups meet, they refuse each other.`,
 		Example: `  raftctl dir import /data/n1 backup --id n1 --voter n1=10.0.0.1:7000 --voter n2=10.0.0.2:7000`,
 		RunE: action(func(ctx context.Context, args []string) error {
 			first, badVoters := message.SplitPeers(voters)
@@ -316,9 +317,17 @@ each other by those in --voter and --learner. If the two groups meet, they refus
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
 				Peers: first, Learners: others}
+			t.warnOfActing(b)
 			backup, err := store.RenameExport(b, o.Cluster, o.Group)
 			if err != nil {
 				return failed(err, "correct --cluster and --group")
+			}
+			if t.hold {
+				if backup, err = store.HoldExport(backup); errors.Is(err, errors.ErrUnsupported) {
+					return failed(err, "leave out --hold, and keep the program itself from acting")
+				} else if err != nil {
+					return badBackup(args[1], err)
+				}
 			}
 			renamed := ""
 			if o.Cluster != ofCluster || o.Group != ofGroup {
@@ -331,8 +340,9 @@ each other by those in --voter and --learner. If the two groups meet, they refus
 			}
 			return t.print(map[string]any{"dir": args[0], "last": position(meta.Last)},
 				fmt.Sprintf("done. %s has the state up to entry %v%s. Import the same backup for the other "+
-					"members, then start all of them", args[0], meta.Last, renamed))
+					"members, then start all of them", args[0], meta.Last, renamed+t.heldNote()))
 		})}
+	holdFlag(c, &t.hold)
 	f := c.Flags()
 	f.StringVar(&id, "id", "", "of the member that will use the directory")
 	f.StringVar(&group, "group", "", "name of the new group (default: as in the backup)")

@@ -275,7 +275,7 @@ func (t *tool) uploadAll(
 	done, err = done-len(left), cmp.Or(err, first)
 	if err == nil {
 		return t.print(map[string]any{"restored": true, "groups": done},
-			"done. Restored "+countGroups(done))
+			"done. Restored "+countGroups(done)+t.heldNote())
 	}
 	f := inContext(err)
 	if slices.Sort(left); len(left) > 1 {

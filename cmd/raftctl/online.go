@@ -20,7 +20,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.changeCommand("demote ID...", "Make voters learners", "demote"),
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
-		t.verifyCommand(), t.groupsCommand(),
+		t.releaseCommand(), t.verifyCommand(), t.groupsCommand(),
 		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
 		t.deleteGroupCommand(), t.bootstrapCommand(),
 	}

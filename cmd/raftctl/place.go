@@ -102,9 +102,22 @@ func (t *tool) deleteGroupCommand() *cobra.Command {
 	c := &cobra.Command{Use: "delete-group GROUP", Args: cobra.ExactArgs(1),
 		Short: "Delete a group of Hosts for good, with all its data",
 		Long: `This can't be undone: take a backup first. It ends all replicas, also on processes that are
-down or not named. The name can be used again, for a new and empty group.` + placementHelp}
-	return t.placing(c, t.deleteNamed,
+down or not named. The name can be used again, for a new and empty group.
+
+It refuses a group with events that are not delivered, unless you add --discard-events. A cluster
+first gives the deliveries a minute to finish.` + placementHelp}
+	var discard bool
+	c.Flags().BoolVar(&discard, "discard-events", false, "lose the events that the group has not delivered yet")
+	return t.placing(c,
+		func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+			return t.deleteNamed(ctx, c, args, discard, yes)
+		},
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
+			if !discard {
+				if err := t.checkDelivered(ctx, raft.GroupID(args[0])); err != nil {
+					return placement.Plan{}, err
+				}
+			}
 			return c.DeleteGroup(ctx, raft.GroupID(args[0]))
 		})
 }

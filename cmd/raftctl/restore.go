@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,10 @@ func (t *tool) restoreCommand() *cobra.Command {
 	var flags restoreFlags
 	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
 		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
-state. To be able to go back, take a backup before.
+state, and so are events that it has not delivered. To be able to go back, take a backup before.
+
+The group then rings the alarms and delivers the events that were pending in the backup, unless
+you add --hold.
 
 FILE may be compressed with gzip or bzip2. - is the standard input.
 
@@ -43,6 +47,7 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 				fmt.Fprintf(t.messages, "warning: the backup was taken without %s\n",
 					printable(health.Some(b.archive.Missing, len(b.archive.Missing))))
 			}
+			t.warnOfActing(b)
 			if b.archive != nil || t.group != "" {
 				if cluster := t.findCluster(ctx); cluster != nil {
 					return t.restoreCluster(ctx, cluster, b, flags)
@@ -61,6 +66,7 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 			return t.planRestore(ctx, b)
 		})}
 	exceptFlag(c, &flags.except)
+	holdFlag(c, &t.hold)
 	c.Flags().StringVar(&flags.from, "from", "",
 		"in a cluster, accept the backup of this `CLUSTER[/GROUP]`; that group is restored as --group")
 	return yesFlag(t.limited(c), &flags.yes)
@@ -114,15 +120,18 @@ func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 	if err != nil {
 		return err
 	}
-	return t.print(raw, "done. The group has the state of the backup")
+	return t.print(raw, "done. The group has the state of the backup"+t.heldNote())
 }
 
 func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, error) {
 	type answer struct {
 		Restored bool `json:"restored"`
 	}
-	_, raw, err := call(ctx, c, request{path: "/restore", upload: u},
-		func(a answer) bool { return a.Restored })
+	r := request{path: "/restore", upload: u}
+	if c.hold {
+		r.parameters = url.Values{"hold": {"true"}} // a member of release 7 refuses the parameter
+	}
+	_, raw, err := call(ctx, c, r, func(a answer) bool { return a.Restored })
 	return raw, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -24,6 +25,17 @@ type Backup struct {
 	Group   raft.GroupID
 	Size    int64      // as its head says
 	Last    raft.Index // the last entry in it
+
+	// content reads what follows the head.
+	content *bufio.Reader
+}
+
+// Acts reports whether a group with this backup would ring its alarms and deliver its events: the backup is of package
+// typed, and not of a held group. Call it before reading the backup.
+func (b *Backup) Acts() bool {
+	head, _ := b.content.Peek(format.TypedHeadBytes) // reading reports a backup that is cut short
+	flags, isTyped := format.TypedFlags(head)
+	return isTyped && flags&format.TypedHeld == 0
 }
 
 const (
@@ -122,7 +134,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group}
+	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group, content: buffered}
 	if b.Size, err = snapshot.SizeOfExport(bytes.NewReader(head.Bytes())); err != nil {
 		return nil, err
 	}

@@ -23,6 +23,8 @@ type Status struct {
 	ReadTime string       `json:"read_time,omitempty"`
 	Membership
 	Health *Health `json:"health"` // nil: the member runs a release that gives no verdict
+	// Undelivered counts the events that wait in this member's state, each once for every delivery that has yet to send it.
+	Undelivered uint64 `json:"undelivered,omitempty"`
 
 	// See admin.PilotHandler.
 	Autopilot string `json:"autopilot,omitempty"` // what it does, or waits for

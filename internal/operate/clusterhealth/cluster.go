@@ -46,6 +46,8 @@ type Cluster interface {
 	Create(ctx context.Context, name string) error
 	// Delete is cluster.Cluster.Delete.
 	Delete(ctx context.Context, name string) error
+	// Discard is cluster.Cluster.Discard.
+	Discard(ctx context.Context, name string) error
 	// Stages reports whether all processes know staged groups, which the next four methods are for.
 	Stages() bool
 	// Reserve keeps names that have no group from getting an empty one, until they are restored.

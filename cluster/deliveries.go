@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A deletion can't be undone once the directory has it, so the deliveries come first. Only the group's leader can make
+// sure that no event is appended after its last look. So Delete asks the leader to end the group when nothing waits,
+// and tells the directory afterwards.
+
+// endRequest begins the body of that request, which is routed like a command. A process of release 7 refuses it with
+// raft.ErrFormat. The time to wait and the id of the group follow. The reply is empty if nothing waits any more.
+// Otherwise it is a text that says how many events do, after heldPrefix if there is no point in asking again.
+const (
+	endRequest = "\xc1end when delivered"
+	heldPrefix = "held: "
+)
+
+// maxEndTimeouts bounds, in election timeouts, how long a group refuses commands for one such request.
+const maxEndTimeouts = 8
+
+// endWhenDelivered returns nil once a group has ended with all its events delivered, or when another deletion or a
+// restore has got ahead of this one.
+func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
+	overtaken := func() bool {
+		now := c.dir.group(g.Name)
+		return now.ID != g.ID || now.Phase != directory.Ready && now.Phase != directory.Found
+	}
+	ctx, cancel := context.WithTimeout(ctx, bridge.DeletionPatience)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	outcome := raft.NotAppended
+	for wait := c.timeout; !overtaken(); wait = min(2*wait, maxEndTimeouts*c.timeout) {
+		// The leader waits twice, and its answer should come before the deadline.
+		waiting, err := c.askToEnd(ctx, g, min(wait, time.Until(deadline)/4))
+		switch {
+		case err == nil && waiting == "", overtaken():
+			return raft.Committed, nil
+		case err != nil && raft.OutcomeOf(err) != raft.NotAppended:
+			outcome = raft.Unknown
+		}
+		tooOld := errors.Is(err, raft.ErrFormat)
+		waiting, held := strings.CutPrefix(waiting, heldPrefix)
+		if tooOld || held || time.Until(deadline) < c.timeout || !sleep(ctx, c.timeout/retriesPerTimeout) {
+			return outcome, whyUndelivered(waiting, err, tooOld, context.Cause(ctx))
+		}
+	}
+	return raft.Committed, nil
+}
+
+func whyUndelivered(waiting string, failure error, tooOld bool, ended error) error {
+	if call, ok := errors.AsType[*raft.Error](failure); ok {
+		failure = call.Err // its outcome is not that of the deletion
+	}
+	switch {
+	case tooOld:
+		waiting = "the group's leader runs release 7 of the library, which can't tell; finish the upgrade"
+	case failure != nil:
+		waiting = fmt.Sprintf("the group does not answer (%v); repair it", failure)
+	}
+	err := fmt.Errorf("%w: %s, or delete the group with its events by Cluster.Discard or raftctl delete-group "+
+		"--discard-events", bridge.ErrUndelivered, waiting)
+	if ended != nil {
+		err = fmt.Errorf("%w: %w", ended, err)
+	}
+	return err
+}
+
+// askToEnd sends one request, and returns the leader's reply.
+func (c *Cluster) askToEnd(ctx context.Context, g directory.Group, wait time.Duration) (waiting string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*wait+attemptTimeouts*c.timeout)
+	defer cancel()
+	body := append(binary.AppendUvarint([]byte(endRequest), uint64(max(wait, 0))), g.ID...)
+	to := route{c: c, name: g.Name, lineage: g.Lineage()}
+	answer, err := to.do(ctx, &groupCall{op: opApply, body: body})
+	return string(answer.reply), err
+}
+
+func isEndRequest(call *groupCall) bool {
+	return call.op == opApply && bytes.HasPrefix(call.body, []byte(endRequest))
+}
+
+// serveEnd serves that request on the group's leader.
+func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (groupAnswer, error) {
+	r := rpc.Fields{Rest: call.body[len(endRequest):]}
+	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
+	if string(r.Rest) != string(call.group) {
+		return groupAnswer{}, nil // a restore has replaced the group that was meant
+	}
+	m := bridge.Find[bridge.Delivering](n.StateMachine())
+	await := func() (waiting string) {
+		ctx, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		return m.AwaitDeliveries(ctx)
+	}
+	// The group takes commands during the first wait, because a receiver may need them to succeed. It takes none during
+	// the second, which busy writers would otherwise keep from ending.
+	await()
+	defer m.RefuseCommands()()
+	limited, cancel := context.WithTimeout(ctx, wait+c.timeout)
+	defer cancel()
+	barrier, err := n.Apply(limited, nil, node.NoForward()) // now all commands that were admitted are applied
+	if err != nil {
+		_, cause := call.judge(err)
+		return groupAnswer{}, call.refuse(cause)
+	}
+	if waiting := await(); waiting != "" {
+		if bridge.Find[bridge.Holdable](n.StateMachine()).Held() {
+			waiting = heldPrefix + waiting
+		}
+		return groupAnswer{reply: []byte(waiting)}, nil
+	}
+	if !c.upgraded() {
+		return groupAnswer{}, nil // some replicas may not know the last entry, so the directory has to end the group
+	}
+	// Another leader would have admitted commands, hence the term.
+	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
+	c.replicas.enqueue(call.group) // to tell the directory, even if the caller is gone
+	return groupAnswer{}, err
+}

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// billing is a cluster with the group acme, whose every command is an event for a slow receiver.
+type billing struct {
+	*rig
+	bill *typed.CommandOf[struct{}, int]
+	down atomic.Bool
+	// delivered is the number of the last event that the receiver has taken.
+	delivered atomic.Int64
+}
+
+func newBilling(t *testing.T) *billing {
+	b, app := &billing{rig: newRig(t, 0)}, typed.New[tally]()
+	b.bill = typed.Command(app, "bill", func(s *tally, e raft.Entry, _ struct{}) (int, error) {
+		s.Sum++
+		s.Rings.Append(e, "", s.Sum)
+		return s.Sum, nil
+	})
+	feed := typed.Feed(app, "invoices", func(s *tally) *typed.Log[int] { return &s.Rings })
+	feed.Deliver("billing", func(_ context.Context, _ string, events []typed.Event[int]) error {
+		if time.Sleep(100 * time.Millisecond); b.down.Load() {
+			return errors.New("the receiver is down")
+		}
+		b.delivered.Store(int64(events[len(events)-1].Value))
+		return nil
+	})
+	b.app = app
+	for i := range 3 {
+		b.start(raft.PeerID(fmt.Sprint("n", i+1)))
+	}
+	b.eventually("all have joined", func() bool { return len(b.state("n1").Processes()) == 3 && b.up["n1"].upgraded() })
+	require.NoError(t, b.up["n1"].Create(b.minute(), "acme"))
+	return b
+}
+
+func (b *billing) write() (int, error) {
+	return b.bill.Do(b.minute(), b.up["n1"].Group("acme"), struct{}{})
+}
+
+func TestDeleteWaitsForDeliveriesOrRefuses(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		b := newBilling(t)
+		b.down.Store(true)
+		_, err := b.write()
+		require.NoError(t, err)
+
+		err = b.up["n2"].Delete(b.within(5*time.Second), "acme")
+		require.ErrorIs(t, err, typed.ErrUndelivered)
+		require.ErrorContains(t, err, "1 events wait; repair the receiver, or delete the group with its events by Cluster.Discard")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		_, err = b.write()
+		require.NoError(t, err, "the group continues")
+
+		time.AfterFunc(5*time.Second, func() { b.down.Store(false) })
+		require.NoError(t, b.up["n2"].Delete(b.minute(), "acme"))
+		require.EqualValues(t, 2, b.delivered.Load())
+		_, err = b.write()
+		require.ErrorIs(t, err, ErrNoGroup)
+	})
+}
+
+func TestDeleteUnderLoadLosesNoAcknowledgedEvent(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		b := newBilling(t)
+		var writer sync.WaitGroup
+		var acknowledged int
+		ctx, group := b.minute(), b.up["n1"].Group("acme")
+		writer.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+				n, err := b.bill.Do(ctx, group, struct{}{})
+				if acknowledged = max(acknowledged, n); errors.Is(err, ErrNoGroup) {
+					return
+				}
+			}
+		})
+		time.Sleep(time.Second)
+		require.NoError(t, b.up["n3"].Delete(b.minute(), "acme"))
+		writer.Wait()
+		require.Greater(t, acknowledged, 10)
+		require.EqualValues(t, acknowledged, b.delivered.Load())
+	})
+}
+
+func TestGroupThatCannotTellIsOnlyDiscarded(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		b := newBilling(t)
+		for _, c := range b.up {
+			if n, runs := c.host.Group(c.dir.group("acme").ID); runs {
+				require.NoError(t, n.Stop(b.minute()))
+			}
+		}
+		err := b.up["n1"].Delete(b.within(5*time.Second), "acme")
+		require.ErrorIs(t, err, typed.ErrUndelivered)
+		require.ErrorContains(t, err, "the group does not answer")
+
+		require.NoError(t, b.up["n1"].Discard(b.minute(), "acme"))
+		_, err = b.write()
+		require.ErrorIs(t, err, ErrNoGroup)
+	})
+}

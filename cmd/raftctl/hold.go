@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func holdFlag(c *cobra.Command, hold *bool) {
+	c.Flags().BoolVar(hold, "hold", false,
+		"ring no alarm, deliver no event and run no background work until raftctl release")
+}
+
+// warnOfActing says that a backup is about to have side effects, unless it is held. Call it before reading the backup.
+func (t *tool) warnOfActing(b *backupInput) {
+	if t.hold || b.archive == nil && !b.Acts() {
+		return
+	}
+	fmt.Fprintln(t.messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
+		"that was pending in the backup happens again. To only look at the data, use --hold")
+}
+
+// heldNote follows the result of an import or a restore.
+func (c *client) heldNote() string {
+	if !c.hold {
+		return ""
+	}
+	return ". Alarms, deliveries and background work are held until raftctl release"
+}
+
+func (t *tool) releaseCommand() *cobra.Command {
+	var yes bool
+	c := &cobra.Command{Use: "release", Args: cobra.NoArgs,
+		Short: "Let a group act that was imported or restored with --hold",
+		Long: `A held group serves commands and queries, but rings no alarm, delivers no event and runs no
+background work. After this command, all that has become due since the backup happens at once.
+
+For processes that run many groups, it releases every held group, or only that of --group.`,
+		RunE: action(func(ctx context.Context, _ []string) error {
+			held, err := t.findHeld(ctx)
+			if err != nil {
+				return err
+			}
+			names := slices.Sorted(maps.Keys(held))
+			if !yes && len(names) > 0 {
+				return t.planned("release " + health.Some(names, len(names)) + ", if held. Overdue alarms ring at once, " +
+					"and pending events are delivered")
+			}
+			return t.release(ctx, names, held)
+		})}
+	return yesFlag(t.limited(c), &yes)
+}
+
+// findHeld returns a client for each group that may be held, by name. Only a leader says whether its group is, so
+// that includes the groups without one.
+func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
+	v, err := t.look(ctx)
+	if err == nil {
+		name := v.groups[0].Group
+		if t.named != nil {
+			name = t.named.name
+		}
+		return map[raft.GroupID]*client{name: &t.client}, nil
+	}
+	if !errors.Is(err, errHost) {
+		return nil, err
+	}
+	mayBeHeld := func(leader raft.PeerID, warnings []adminjson.Finding) bool {
+		return leader == "" ||
+			slices.ContainsFunc(warnings, func(f adminjson.Finding) bool { return f.Kind == bridge.HeldWarning })
+	}
+	if cluster := t.findCluster(ctx); cluster != nil {
+		list, err := cluster.groups(ctx, url.Values{})
+		held := map[raft.GroupID]*client{}
+		for _, g := range list.Groups {
+			if serves(g) && mayBeHeld(g.Leader, g.Warnings) {
+				held[raft.GroupID(g.Name)] = cluster.replicasOf(g)
+			}
+		}
+		return held, err
+	}
+	if v, err = t.lookAtHosts(ctx); err != nil {
+		return nil, err
+	}
+	var ids []raft.GroupID
+	for _, g := range v.groups {
+		if !g.best.leads() || mayBeHeld(g.Leader, g.Warnings) {
+			ids = append(ids, g.Group)
+		}
+	}
+	return t.clientsOf(v, ids)
+}
+
+// release releases the groups one after the other, also if that fails for some.
+func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[raft.GroupID]*client) error {
+	type answer struct {
+		Released *bool `json:"released"`
+	}
+	released := []raft.GroupID{}
+	var left []raft.GroupID
+	var first *failure
+	for _, name := range names {
+		switch a, _, err := call(ctx, clients[name], request{path: "/release"}, func(a answer) bool { return a.Released != nil }); {
+		case err != nil && first == nil:
+			first, left = inContext(err), append(left, name)
+		case err != nil:
+			left = append(left, name)
+		case *a.Released:
+			released = append(released, name)
+		}
+	}
+	if first != nil && len(names) > 1 {
+		first.Text = fmt.Sprintf("released %s, but not %s: %s", countGroups(len(released)), health.Some(left, len(left)),
+			first.Text)
+		first.Changed, first.code, first.partly = "maybe", exitUnknown, true
+	}
+	if first != nil {
+		return first
+	}
+	text := "nothing to do: no group is held"
+	if len(released) > 0 {
+		text = "done. Released " + health.Some(released, len(released))
+	}
+	return t.print(map[string][]raft.GroupID{"released": released}, text)
+}
+
+// checkDelivered refuses to delete a group of Hosts while the replica that knows most has undelivered events.
+func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
+	v, err := t.forGroup(id, t.addrs).look(ctx)
+	if err != nil || v.best().Undelivered == 0 {
+		return nil // the plan explains why no replica answers
+	}
+	return failed(fmt.Errorf("%d events of the group %s are not delivered yet", v.best().Undelivered, id),
+		"stop its writers and repeat the command, or add --discard-events to lose them")
+}

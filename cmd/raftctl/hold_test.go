@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// outbox is a program that delivers each note, and has background work.
+type outbox struct {
+	app   *typed.App[note]
+	write *typed.CommandOf[string, bool]
+
+	mu   sync.Mutex
+	down bool
+	// sent counts the delivered events of each group, and started the calls of its background work.
+	sent, started map[string]int
+}
+
+func newOutbox() *outbox {
+	o := &outbox{app: typed.New[note](), down: true, sent: map[string]int{}, started: map[string]int{}}
+	o.write = typed.Command(o.app, "write", func(n *note, e raft.Entry, s string) (bool, error) {
+		n.Sent.Append(e, "", s)
+		return true, nil
+	})
+	feed := typed.Feed(o.app, "sent", func(n *note) *typed.Log[string] { return &n.Sent })
+	feed.Deliver("mail", func(_ context.Context, group string, events []typed.Event[string]) error {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if o.down {
+			return errors.New("the receiver is down")
+		}
+		o.sent[group] += len(events)
+		return nil
+	})
+	typed.Background(o.app, func(_ context.Context, group string, _ *node.Node) {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.started[group]++
+	})
+	return o
+}
+
+func (o *outbox) repair() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.down = false
+}
+
+// requireSent gives the deliveries time, and compares what they have sent.
+func (o *outbox) requireSent(t *testing.T, want map[string]int) {
+	t.Helper()
+	time.Sleep(5 * time.Second)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	require.Equal(t, want, o.sent)
+}
+
+func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		o, s := newOutbox(), newSite(t, 3, "n1", "n2", "n3")
+		s.app, s.virtual = o.app, true
+		s.start(s.ids...).fill()
+		ctl(t, 0, "create-group", "a")
+		_, err := o.write.Do(s.patience(), s.up["n1"].Group("a"), "invoice")
+		require.NoError(t, err)
+		file := filepath.Join(t.TempDir(), "all")
+		ctl(t, 0, "backup", file)
+		o.repair()
+		o.requireSent(t, map[string]int{"a": 1})
+
+		require.Contains(t, ctl(t, 0, "restore", file), "use --hold")
+		out := ctl(t, 0, "restore", file, "--hold", "--yes")
+		require.Contains(t, out, "held until raftctl release")
+		require.NotContains(t, out, "warning")
+		for _, name := range []string{"b", "c", "d"} {
+			ctl(t, 0, "restore", file, "--from", "shop/a", "-g", name, "--hold", "--yes")
+		}
+		o.requireSent(t, map[string]int{"a": 1})
+		require.Equal(t, map[string]int{"a": 3}, o.started)
+		require.Contains(t, ctl(t, 0, "members", "--check"), "the group is held")
+
+		require.Contains(t, ctl(t, exitFailed, "delete-group", "d", "--yes"), "release the group, which is held")
+		ctl(t, 0, "delete-group", "d", "--discard-events", "--yes")
+		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "Released group b")
+		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "nothing to do")
+		require.Contains(t, ctl(t, 0, "release"), "Nothing was changed")
+		o.requireSent(t, map[string]int{"a": 1, "b": 1})
+		ctl(t, 0, "release", "--yes")
+		o.requireSent(t, map[string]int{"a": 2, "b": 1, "c": 1})
+		require.NotContains(t, ctl(t, 0, "members", "--check"), "held")
+	})
+}
+
+func TestBackupIsTriedWithoutSideEffects(t *testing.T) {
+	slow.Test(t)
+	o := newOutbox()
+	g := newGroupWith(t, func(n *node.Options) { n.StateMachine = o.app.NewMachine() }, "n1")
+	_, err := o.write.Do(t.Context(), g.nodes["n1"], "invoice")
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "backup")
+	ctl(t, 0, "backup", file, "-a", g.urls["n1"])
+	g.stop("n1")
+
+	imports := func(id string, flags ...string) string {
+		return ctl(t, 0, append(flags, "dir", "import", g.dir(raft.PeerID(id)), file, "--id", id, "--voter", id+"="+id+":7000")...)
+	}
+	require.Contains(t, imports("acting"), "use --hold")
+	require.Contains(t, imports("trial", "--hold=true"), "held until raftctl release")
+	g.network = transport.NewNetwork(1)
+	g.start("trial")
+	ctlUntil(t, 0, "the group is held", "members", "-a", g.urls["trial"])
+	require.Contains(t, ctl(t, 0, "release", "--yes", "-a", g.urls["trial"]), "Released")
+	require.NotContains(t, ctl(t, 0, "members", "-a", g.urls["trial"]), "held")
+}
+
+func TestOtherStateMachinesAreNeitherHeldNorReleased(t *testing.T) {
+	slow.Test(t)
+	g := newGroup(t, "n1")
+	t.Setenv(addrVariable, g.urls["n1"])
+	g.apply("n1", "a")
+	file := filepath.Join(t.TempDir(), "backup")
+	ctl(t, 0, "backup", file)
+	require.NotContains(t, ctl(t, 0, "restore", file), "--hold")
+	require.Contains(t, ctl(t, exitFailed, "restore", file, "--hold", "--yes"), "only a program of package typed")
+	require.Contains(t, ctl(t, 0, "release", "--yes"), "nothing to do")
+	require.Equal(t, "a", g.state("n1"))
+}
