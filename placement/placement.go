@@ -68,7 +68,7 @@ type Step struct {
 	//	add       adds a voter on To, unless the group has Voters of them by then
 	//	transfer  makes To the leader
 	//	start     starts a replica on To, a member that has lost its data
-	//	cancel    removes the learner, or its mark, that an unfinished move has left on To
+	//	cancel    removes the learner, or its special priority, that an unfinished move has left on To
 	//	delete    deletes the data of From, which is no longer a member
 	//	address   stores the address that the process of the member To has now
 	//	locate    tells a group without a leader where its members are, and stores the new addresses

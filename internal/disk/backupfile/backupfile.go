@@ -1,5 +1,5 @@
-// Package backupfile reads a backup as an operator hands it over: perhaps compressed, perhaps the
-// wrong file. It also writes and reads the archive that holds the backups of several groups.
+// Package backupfile reads a backup file as an operator provides it: possibly compressed, and possibly the wrong file.
+// It also writes and reads the archive that holds the backups of several groups.
 package backupfile
 
 import (
@@ -18,15 +18,15 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Backup is a backup with a sound head. It reads from the first byte, uncompressed.
+// Backup is a backup whose header has been validated. Its Reader returns the uncompressed bytes, from the beginning.
 type Backup struct {
 	io.Reader
 	Cluster string
 	Group   raft.GroupID
-	Size    int64      // as its head says
-	Last    raft.Index // the last entry in it
+	Size    int64      // the size according to the header
+	Last    raft.Index // the last entry that the backup covers
 
-	// content reads what follows the head.
+	// content reads the data after the header.
 	content *bufio.Reader
 }
 
@@ -45,7 +45,7 @@ const (
 	tarBlock    = 512
 )
 
-// lookalikes are files that are mistaken for backups.
+// lookalikes are the formats that people mistake for backups, with the explanation for the error message.
 var lookalikes = []struct {
 	offset      int
 	magic, what string
@@ -60,7 +60,7 @@ var lookalikes = []struct {
 	{0, "{", "JSON, perhaps the error of a request for a backup"},
 }
 
-// Open reads and checks the head of a backup, which may be compressed with gzip or bzip2.
+// Open reads and checks the header of a backup, which may be compressed with gzip or bzip2.
 func Open(r io.Reader) (*Backup, error) {
 	buffered, err := uncompressed(r)
 	if err != nil {
@@ -97,7 +97,7 @@ func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
 	return b, a, err
 }
 
-// isTar reports whether head is a sound header. The oldest format has no magic, only a checksum.
+// isTar reports whether head is a valid tar header. The oldest tar format has no magic, only a checksum.
 func isTar(head []byte) bool {
 	_, err := tar.NewReader(bytes.NewReader(head)).Next()
 	return bytes.HasPrefix(head, []byte(archiveMagic)) ||
@@ -126,7 +126,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	var head bytes.Buffer
 	cluster, group, err := snapshot.OwnerOfExport(io.TeeReader(buffered, &head))
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrFormat) {
-		_, _ = io.CopyN(&head, buffered, int64(buffered.Buffered())) // does not wait for more
+		_, _ = io.CopyN(&head, buffered, int64(buffered.Buffered())) // only buffered bytes, so this does not block
 		if what := describe(head.Bytes()); what != "" {
 			err = fmt.Errorf("%w: this is not a backup, it is %s", raft.ErrCorrupt, what)
 		}
@@ -139,7 +139,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 		return nil, err
 	}
 	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
-		func(meta raft.SnapshotMeta) raft.Configuration { // only to see the description
+		func(meta raft.SnapshotMeta) raft.Configuration { // called only to read the metadata
 			b.Last = meta.Last.Index
 			return meta.Configuration
 		})
@@ -161,7 +161,7 @@ func describe(head []byte) string {
 	return ""
 }
 
-// unzipped reports damage of the compressed form as damage of the backup.
+// unzipped is a decompressing reader that reports damage of the compressed stream as ErrCorrupt.
 type unzipped struct {
 	z      io.Reader
 	format string
@@ -173,7 +173,8 @@ func (u unzipped) Read(p []byte) (int, error) {
 	return n, damaged(u.format, err)
 }
 
-// damaged marks the errors of the format itself, and leaves those of its source as they are.
+// damaged wraps the errors of the compression format in ErrCorrupt, and leaves the errors of the underlying reader
+// unchanged.
 func damaged(format string, err error) error {
 	_, badFlate := errors.AsType[flate.CorruptInputError](err)
 	_, badBzip2 := errors.AsType[bzip2.StructuralError](err)

@@ -13,15 +13,15 @@ import (
 // Waiter waits for the outcome of one command. It is notified exactly once: by the applier, or by
 // the caller of [Runner.Stop].
 type Waiter interface {
-	// Applied reports the command's place in the log and what the state machine returned, or an error:
-	// a [*raft.Error] whose Group and Leader the receiver may fill in. The applying goroutine calls
-	// it, so it must not block.
+	// Applied reports the command's position in the log, and either the state machine's result or an error. The error
+	// is a [*raft.Error], whose Group and Leader the receiver may fill in. The applier's goroutine calls Applied, so it
+	// must not block.
 	Applied(at raft.LogID, value any, err error)
 }
 
 const (
-	batchCommands = 1024    // the limit for one ApplyBatch
-	batchBytes    = 1 << 20 // the limit for one ApplyBatch; a larger command is a batch of its own
+	batchCommands = 1024    // the maximum number of commands in one ApplyBatch
+	batchBytes    = 1 << 20 // the maximum size of one ApplyBatch; a larger command is a batch of its own
 )
 
 // Applier applies committed entries to a state machine, in log order and each once. Only one
@@ -29,58 +29,63 @@ const (
 // com.alipay.sofa.jraft.core.FSMCallerImpl.
 type Applier struct {
 	machine fsm.StateMachine
-	durable fsm.Durable              // nil: not implemented
-	batcher fsm.BatchApplier         // nil: not implemented
-	leader  fsm.LeaderWatcher        // nil: not implemented
-	watcher fsm.ConfigurationWatcher // nil: not implemented
-	witness bool                     // see [NewWitness]
+	// The next four fields are the optional interfaces of machine. Each is nil if machine does not implement it.
+	durable fsm.Durable
+	batcher fsm.BatchApplier
+	leader  fsm.LeaderWatcher
+	watcher fsm.ConfigurationWatcher
+	witness bool // see [NewWitness]
 
 	// Progress, if set, is called for every entry, before its waiter is notified.
 	Progress func(applied raft.Index)
 	// Halted, if set, is called before every entry or batch. Once it returns an error, nothing more is
 	// applied.
 	Halted func() error
-	// Claim, if set, reports whether the applier may notify the next waiter.
+	// Claim, if set, is called before each waiter is notified. If it returns false, the applier skips the notification,
+	// because somebody else has taken over the waiter.
 	Claim func() bool
-	// Stage makes room for a backup that arrives in entries. Without it such entries fail the member.
+	// Stage creates temporary storage for a backup that arrives through the log. If it is nil, such entries fail the
+	// member.
 	Stage func() (Staged, error)
-	// Try, if set, is offered every [Trial]. It returns nil unless it has carried it out.
+	// Try, if set, is called at every opportunity for a trial restore ([Trial]). It returns nil unless it has performed
+	// the trial.
 	Try func(Trial) *Verdict
-	// Took, if set, is told how long each Apply of at least one entry took.
+	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
-	// Pausing, if set, is called before Snapshot or Digest of the state machine, and end afterwards.
+	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
+	// called afterwards.
 	Pausing func(method string) (end func())
-	// Compare, if set, is told of each comparison of the members' states. Pin is nil if this member
-	// can't take part.
+	// Compare, if set, is called when a comparison of the members' states begins. pin is nil if this member can't take
+	// part.
 	Compare func(at raft.Index, pin PinDigest)
-	// Version is that of the state machine. The applier stops where the group gets a later one.
+	// Version is the version of the state machine. The applier fails at an entry that gives the group a later version.
 	Version uint32
 
 	applied raft.LogID
-	kept    raft.Index         // the last entry in the state; see Begin
-	members raft.Configuration // at applied
-	time    time.Time          // the latest of all entries up to applied, see setTime
-	bytes   int64              // see AppliedBytes
+	kept    raft.Index         // the last index whose effect the state machine has, see Begin
+	members raft.Configuration // the configuration in effect at applied
+	time    time.Time          // the latest timestamp of all entries up to applied, see setTime
+	bytes   int64              // the value of AppliedBytes
 	done    int                // how many entries of the current Apply were applied
 	at      raft.Index         // the entry that user code works on, for error messages
-	fault   error              // final: nothing more is applied
+	fault   error              // once this is set, nothing more is applied
 	batch   fsm.Batch
 	history history
 	ledger  Ledger
 	staging staging
 	// restored is [raft.SnapshotMeta].Restored at the applied entry.
 	restored raft.Index
-	offered  raft.Index // the last comparison that Compare was told of
-	trying   bool       // Try is being called
+	offered  raft.Index // the index of the last comparison that was passed to Compare
+	trying   bool       // a call of Try is in progress
 
 	// batchEnd is the index of the last command of the latest batch, for error messages.
 	batchEnd raft.Index
 
 	sessions *sessions
-	series   series // of the current batch
+	series   series // the session entries of the current batch
 
-	leads   raft.Term // the term that this member leads; 0: none
-	started raft.Term // the term of the last OnLeaderStart without OnLeaderStop; 0: none
+	leads   raft.Term // the term in which this member is the leader, or 0
+	started raft.Term // the term of the OnLeaderStart that still needs an OnLeaderStop, or 0
 }
 
 // New returns an applier for a state machine that has applied the log up to an index.
@@ -102,14 +107,13 @@ func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits)
 // Applied returns the index of the last entry that was applied.
 func (a *Applier) Applied() raft.Index { return a.applied.Index }
 
-// AppliedBytes returns the size of all entries that were applied since the start, as frames.
+// AppliedBytes returns the total encoded size of the entries that were applied since startup.
 func (a *Applier) AppliedBytes() int64 { return a.bytes }
 
-// Apply applies entries, which must follow the applied ones without a gap. It notifies waiters[i]
-// of the result of entries[i]; nil: nobody waits. If the state machine fails, that error is final,
-// and every later call returns it, too. The waiters of the entry that failed, and of all later
-// ones, learn that their commands are committed, but not applied here. Neither slice is kept, but
-// the times of the entries may be raised.
+// Apply applies entries, which must follow the applied ones without a gap. It notifies waiters[i], unless that is nil,
+// of the result of entries[i]. If the state machine fails, that error is final, and every later call returns it too.
+// The waiters of the failed entry and of all later entries are told that their commands are committed, but not applied
+// here. Apply retains neither slice, but may raise the timestamps of the entries.
 func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	a.done = 0
 	if a.Took != nil && len(entries) > 0 {
@@ -127,8 +131,8 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	return a.fault
 }
 
-// refuseRest notifies the waiters of the entries that were not applied, each once and in order,
-// even if some of them end the goroutine: [Runner.Stop] goes by their number.
+// refuseRest notifies the waiters of the entries that were not applied. It notifies each once and in order, even if
+// some of them end the goroutine, because [Runner.Stop] identifies the remaining waiters by counting.
 func (a *Applier) refuseRest(entries []raft.Entry, waiters []Waiter) {
 	defer func() {
 		if a.done < len(entries) {
@@ -146,7 +150,7 @@ func (a *Applier) refuseRest(entries []raft.Entry, waiters []Waiter) {
 
 func (a *Applier) halted() bool { return a.Halted != nil && a.Halted() != nil }
 
-// refusal returns why a committed command was not applied here.
+// refusal returns the error for a committed command that was not applied here.
 func (a *Applier) refusal() error {
 	var err error
 	if a.fault != nil {
@@ -176,7 +180,7 @@ func (a *Applier) applySingly(entries []raft.Entry, waiters []Waiter) {
 			break
 		}
 		a.setTime(e)
-		value, ok := a.one(e)
+		value, ok := a.applyOne(e)
 		if !ok {
 			break
 		}
@@ -185,11 +189,11 @@ func (a *Applier) applySingly(entries []raft.Entry, waiters []Waiter) {
 	finished = true
 }
 
-// one applies a single entry; false: the member has failed.
-func (a *Applier) one(e *raft.Entry) (value any, ok bool) {
+// applyOne applies a single entry. It returns false if the member has failed.
+func (a *Applier) applyOne(e *raft.Entry) (value any, ok bool) {
 	switch {
 	case a.witness && e.Kind != raft.EntryConfiguration:
-	case e.Kind == raft.EntryCommand && e.Index <= a.kept: // nobody waits for it since the start
+	case e.Kind == raft.EntryCommand && e.Index <= a.kept: // the state machine applied it before the restart, so nobody waits
 	case e.Kind == raft.EntryCommand:
 		value = a.machine.Apply(*e)
 		a.kept = e.Index
@@ -233,7 +237,7 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			break
 		}
 		if entries[size].Index != entries[0].Index+raft.Index(size) {
-			break // the next call finds the gap
+			break // the next call reports the gap
 		}
 		if entries[size].Kind == raft.EntrySession && !a.admit(size, &entries[size]) {
 			break
@@ -263,11 +267,11 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			a.advance(&entries[i], a.batch.Result(i), waiters[i])
 		}
 	}
-	finished = true // only now: after a panic on the way, the rest of the results would be lost
+	finished = true // set last: a panic while notifying waiters loses results, and must fail the member
 }
 
-// checkNext reports whether e is the next entry, and fails the member if it is not: with an entry
-// skipped or repeated its state would differ from that of the other members.
+// checkNext reports whether e is the next entry, and fails the member if it is not. Skipping or repeating an entry
+// would make the state diverge from that of the other members.
 func (a *Applier) checkNext(e *raft.Entry) bool {
 	if a.at = e.Index; e.Index != a.applied.Index+1 {
 		a.fault = fmt.Errorf("apply: got entry %d to apply after entry %d", e.Index, a.applied.Index)
@@ -275,10 +279,11 @@ func (a *Applier) checkNext(e *raft.Entry) bool {
 	return a.fault == nil
 }
 
-// setTime raises the entry's time to that of the entries before it. Leaders have different clocks,
-// and clocks are set back. The result depends only on the log, so it is the same on every member.
+// setTime raises the entry's timestamp to that of the entries before it, so that time never goes backwards although
+// leaders have different clocks, and clocks can be set back. The result depends only on the log, so it is the same on
+// every member.
 func (a *Applier) setTime(e *raft.Entry) {
-	if e.Time != a.time { // what a leader appends at once has the same time
+	if e.Time != a.time { // usually equal, because entries that are appended together share a timestamp
 		a.compareTime(e)
 	}
 }
@@ -318,8 +323,7 @@ func (a *Applier) notify(w Waiter, at raft.LogID, value any, err error) {
 	}
 }
 
-// checkReturned fails the member if user code has not returned: it has panicked or ended the
-// goroutine.
+// checkReturned fails the member if user code did not return normally, because it panicked or ended the goroutine.
 func (a *Applier) checkReturned(finished bool, panicked any) {
 	if finished {
 		return
@@ -327,9 +331,8 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 	a.fault = a.locatePanic(panicked)
 }
 
-// ErrNotKept is the error of [Applier.Answer] if a command was applied so long ago that its result
-// is no longer kept. For a command of a session it does not tell, as [ErrNoResult] does, that the
-// session had not expired.
+// ErrNotKept is the error of [Applier.Answer] if a command was applied so long ago that its result is no longer kept.
+// Unlike [ErrNoResult], it does not prove for a session's command that the session had not expired.
 var ErrNotKept = errors.New("the command was applied, but its result is no longer available")
 
 // Answer notifies a waiter whose command may have been applied already. That happens when a command
@@ -356,6 +359,6 @@ func (a *Applier) Answer(at raft.LogID, w Waiter) {
 	}
 }
 
-// KeepResults makes the applier remember recent results, for [Applier.Answer]. It has to be on from
-// before a command is forwarded until its place in the log is known.
+// KeepResults makes the applier remember recent results, for [Applier.Answer]. It must be on from before a command is
+// forwarded until the command's position in the log is known.
 func (a *Applier) KeepResults(on bool) { a.history.keep(on) }

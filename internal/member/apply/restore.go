@@ -15,21 +15,21 @@ import (
 // Staged is a backup that arrives in chunks, one for each [raft.EntryRestore].
 type Staged interface {
 	io.Writer   // appends the next chunk
-	io.ReaderAt // of what was appended
-	// Verify reads all of it. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if it is not
-	// a backup of this group. Any other error concerns only this member.
+	io.ReaderAt // reads the chunks that were appended
+	// Verify reads the whole backup. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if the data is not a
+	// backup of this group. Any other error concerns only this member.
 	Verify() error
 	Snapshot  // usable after Verify
-	io.Closer // discards it
+	io.Closer // discards the backup
 }
 
 // RestoringError means that no snapshot can be taken, because a backup is being staged. A snapshot
 // would not contain the staged chunks, and the log entries that do might be compacted. It wraps
 // [raft.ErrBusy].
 type RestoringError struct {
-	ID     uint64     // of the restore
+	ID     uint64     // identifies the restore
 	First  raft.Index // the first entry of the restore
-	Newest raft.Index // the last one that was applied
+	Newest raft.Index // the last entry of the restore that was applied
 }
 
 // Error returns a text with the index of the first entry.
@@ -41,43 +41,41 @@ func (r *RestoringError) Error() string {
 // Unwrap returns [raft.ErrBusy].
 func (r *RestoringError) Unwrap() error { return raft.ErrBusy }
 
-// ErrRestoreEnded is the result of a chunk of a backup that is not the one being staged.
+// ErrRestoreEnded is the result of a chunk that does not belong to the backup being staged.
 var ErrRestoreEnded = errors.New("restore aborted or superseded")
 
-// staging is the backup being staged.
+// staging is the state of the backup that is being staged.
 //
-// Invariant: it depends only on the entries, so it is the same on every member. It is also the same
-// after a restart, because no snapshot is taken between the first entry of a restore and the last:
-// all of them are applied again.
+// Invariant: it depends only on the log, so it is the same on every member. It is also the same after a restart,
+// because no snapshot is taken between the first and the last entry of a restore, so all of them are applied again.
 type staging struct {
 	RestoringError
-	term   raft.Term // of the first entry
+	term   raft.Term // the term of the restore's first entry
 	next   uint32    // the number of the next chunk
 	bytes  uint64
-	sum    hash.Hash32 // of the chunks so far
-	backup Staged      // nil: nothing is staged
-	// done is the last restore that was completed here. A member that has started from a later
-	// snapshot does not know it, so only the result of an entry may depend on it.
+	sum    hash.Hash32 // the checksum of the chunks so far
+	backup Staged      // nil if nothing is staged
+	// done is the ID of the last restore that was completed here. A member that has started from a later snapshot does
+	// not know it, so it may affect only the result of an entry, never the state.
 	done uint64
 }
 
-// stage stages a chunk of a backup. It returns the entry's result: nil, or an error that is the
-// same on every member. False means that this member has failed.
+// stage stages a chunk of a backup. It returns the entry's result: nil, or an error that is the same on every member.
+// ok is false if this member has failed.
 //
-// A chunk is repeated if its sender did not learn the outcome; it is ignored if it is staged
-// already. A chunk that comes too early is rejected: its sender repeats the missing one and all
-// after it.
+// A sender repeats a chunk if it did not learn the outcome, so a chunk that is already staged is ignored. A chunk that
+// comes too early is rejected, and its sender repeats the missing chunk and all later ones.
 func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	s := &a.staging
 	switch {
 	case errors.Is(err, raft.ErrCorrupt):
 		return err, true
-	case err != nil: // other members may understand it, so this one must not continue without it
+	case err != nil: // other members may understand the chunk, so this member must not skip it
 	case c.Last && c.ID == s.done:
 		return nil, true
 	case c.Number == 0 && !c.Abandon && e.Index == a.kept:
-		err = errLeftByTrial // no command and no snapshot has this index
+		err = errLeftByTrial // only a trial restore can have left the state machine at this index
 	case c.Number == 0 && !c.Abandon && (s.backup == nil || c.ID != s.ID):
 		a.discard()
 		if a.Stage == nil {
@@ -110,7 +108,7 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	return a.replace(e, &c)
 }
 
-// replace replaces the state by the staged backup, which is complete.
+// replace replaces the state with the staged backup, which is complete.
 func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any, ok bool) {
 	s := &a.staging
 	defer a.discard()
@@ -124,8 +122,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		known, err = a.readSessions(s.backup)
 	}
 	if err != nil {
-		// If other members may be able to read it, for instance a newer format, this one must not
-		// continue.
+		// Reject the backup only if all members will. If others may be able to read it, for instance because they know
+		// a newer format, this member must fail instead.
 		foreign := errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrWrongCluster)
 		if foreign && s.intact() {
 			return fmt.Errorf("apply: backup rejected: %w", err), true
@@ -136,7 +134,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	backup := a.placed(s.backup, e.ID())
 	a.time, a.restored = backup.meta.Time, backup.meta.Restored
 	if e.Index > a.kept {
-		// The sender has tried it, so other members succeed, and this one must not continue without it.
+		// The sender's trial restore has succeeded, so other members will succeed too. If this member can't, it must
+		// fail.
 		if err := a.machine.Restore(backup); err != nil {
 			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
 				"group has accepted the backup: check the disk, and start this member with a program that "+
@@ -146,21 +145,21 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		a.kept = e.Index
 	}
 	a.configure(a.members)
-	a.sessions = known // what was applied since the backup is undone, and may be applied again
+	a.sessions = known // the commands since the backup are undone, and may be applied again
 	s.done = s.ID
 	a.ledger.note(e.Index)
 	return nil, true
 }
 
-// intact reports whether the staged backup reads back as it was written. Then what is wrong with it
-// is wrong on every member.
+// intact reports whether the staged backup reads back as it was written. If so, any defect in it is the same on every
+// member.
 func (s *staging) intact() bool {
 	sum := raft.NewChecksum()
 	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)))
 	return err == nil && uint64(n) == s.bytes && sum.Sum32() == s.sum.Sum32()
 }
 
-// discard discards the staged backup. What can't be removed now is removed at the next start.
+// discard discards the staged backup. Files that can't be removed now are removed at the next start.
 func (a *Applier) discard() {
 	if s := &a.staging; s.backup != nil {
 		_ = s.backup.Close()
@@ -175,11 +174,11 @@ type restored struct {
 	meta raft.SnapshotMeta
 }
 
-// placed returns a backup as a snapshot of this group at an entry.
+// placed presents a backup as a snapshot of this group that ends at the entry at.
 func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 	meta, now := backup.Meta(), a.time
 	if meta.Time.After(a.time) {
-		now = meta.Time // the state that comes back has seen it
+		now = meta.Time // the restored state has already seen this time
 	}
 	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
 	meta.Restored = a.restored

@@ -10,30 +10,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Cut is a point-in-time view of the state machine between two entries, from which a snapshot is
-// written while later entries are applied. To make one is to pin the state.
+// Cut is a point-in-time view of the state machine between two entries, from which a snapshot is written while later
+// entries are applied. [Applier.Pin] creates it.
 type Cut struct {
 	Last          raft.LogID         // the last entry that was applied
-	Configuration raft.Configuration // at that entry
-	Time          time.Time          // of that entry
+	Configuration raft.Configuration // the configuration in effect at Last
+	Time          time.Time          // the timestamp of Last
 	Bytes         int64              // see [Applier.AppliedBytes]
-	Sessions      []byte             // the sessions of the group, for [Snapshot]; empty: none
+	Sessions      []byte             // the encoded session table, or empty if there are no sessions
 	State         raft.Index         // the last entry that the state machine was given
-	Saver         fsm.Saver          // the receiver of the cut releases it
-	Mark          bool               // Saver writes nothing: a durable state machine has the state
+	Saver         fsm.Saver          // the receiver of the Cut must release the Saver
+	Mark          bool               // metadata only: Saver writes nothing, because the state machine is durable
 	Restored      raft.Index         // see [raft.SnapshotMeta]
 }
 
-// Meta describes the snapshot that begins with the cut.
+// Meta returns the metadata of the snapshot that is written from the cut.
 func (c *Cut) Meta() raft.SnapshotMeta {
 	return raft.SnapshotMeta{Last: c.Last, Configuration: c.Configuration, Time: c.Time,
 		State: c.State, Mark: c.Mark, Restored: c.Restored}
 }
 
-// Snapshot is a snapshot or backup, with what only the library sees of it.
+// Snapshot is a snapshot or a backup, including the session table, which the state machine does not see.
 type Snapshot interface {
 	fsm.SnapshotReader
-	Sessions() ([]byte, error) // as in [Cut]
+	Sessions() ([]byte, error) // returns the encoded session table, as in [Cut]
 }
 
 // Restoration is a snapshot from which the state machine is restored.
@@ -44,12 +44,12 @@ type Restoration struct {
 	Done func()
 }
 
-// Pin makes a [Cut]: it asks the state machine for a view of its present state. If Snapshot of the
-// state machine returns an error, so does Pin, and the member continues; a panic fails the member.
-// While a backup is being staged the error is a [*RestoringError].
+// Pin asks the state machine for a point-in-time view of its current state. If the state machine's Snapshot method
+// returns an error, so does Pin, and the member continues; a panic fails the member. While a backup is being staged,
+// the error is a [*RestoringError].
 //
-// A [fsm.Durable] state machine keeps its state itself. Unless withState is true, it only makes
-// that state durable, and the cut is a mark: it names an index, and contains no state.
+// A [fsm.Durable] state machine stores its own state. Unless withState is true, Pin only makes that state durable, and
+// returns a metadata-only cut, which records the index and contains no state.
 func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	switch {
 	case a.fault != nil:
@@ -73,10 +73,12 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}()
 	err = a.makeDurable()
 	state := a.kept
-	if a.trying { // whatever a crash in the trial leaves is older, and is replaced at the start
+	// Before a trial restore, record the state at the current index. Whatever a crash during the trial leaves in the
+	// state machine then has a lower index, and is replaced by this snapshot at the next start.
+	if a.trying {
 		withState, state = true, a.applied.Index
 	}
-	mark := a.durable != nil && !withState && a.kept > 0 // 0: there is no state
+	mark := a.durable != nil && !withState && a.kept > 0 // if kept is 0, the state machine has stored nothing
 	var saver fsm.Saver = fsm.Bytes(nil)
 	if err == nil && !mark {
 		saver, err = a.pause("Snapshot", a.machine.Snapshot)
@@ -94,7 +96,7 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		mark, a.restored}, nil
 }
 
-// pause calls a method that pins the state. Nothing is applied meanwhile.
+// pause calls the state machine's Snapshot or Digest method, and reports the pause. Nothing is applied meanwhile.
 func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver, error) {
 	if a.Pausing != nil {
 		defer a.Pausing(method)()
@@ -102,8 +104,8 @@ func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver
 	return pin()
 }
 
-// Restore replaces the state by that of a snapshot, which must cover more than what is applied. A
-// failure fails the member.
+// Restore replaces the state with that of a snapshot, which must be newer than the applied index. Any error fails the
+// member.
 func (a *Applier) Restore(r Snapshot) (err error) {
 	meta := r.Meta()
 	if a.fault == nil && meta.Last.Index <= a.applied.Index {
