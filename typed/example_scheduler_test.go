@@ -89,12 +89,19 @@ func ExampleAlarm() {
 	if _, err := add.Do(ctx, n, "backup"); err != nil {
 		log.Fatal(err)
 	}
-	for ok, seen := false, map[typed.Cursor]bool{}; !ok; {
+	// A delivery may repeat events, and after a restore the alarm starts an attempt again, with a new cursor. So the
+	// worker recognizes an attempt by an id that comes from the state.
+	type attempt struct {
+		task   string
+		number int
+	}
+	for ok, seen := false, map[attempt]bool{}; !ok; {
 		event := <-work
-		if seen[event.Cursor] {
-			continue // a delivery may repeat events
+		id := attempt{event.Key, event.Value}
+		if seen[id] {
+			continue
 		}
-		seen[event.Cursor], ok = true, event.Value == 3
+		seen[id], ok = true, event.Value == 3
 		fmt.Printf("%s, attempt %d: ok=%v\n", event.Key, event.Value, ok)
 		if _, err := report.Do(ctx, n, Report{Task: event.Key, OK: ok}); err != nil {
 			log.Fatal(err)
