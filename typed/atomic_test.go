@@ -362,7 +362,8 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 			must(h.put.Do(ctx, g.Node("n1"), freeSeats("a")))
 		}
 		time.Sleep(2 * time.Second)
-		want := fmt.Sprintf(`panic in the state machine at index %d, in the command "hold": `, g.Node("n1").Status().Last+1)
+		want := fmt.Sprintf(`panic in the state machine at index %d: runtime error: invalid memory address or nil pointer `+
+			`dereference; the command is "hold"`, g.Node("n1").Status().Last+1)
 
 		_, err := h.hold.Do(ctx, g.Node("n1"), hallHold{User: "secret" + strings.Repeat("\n", 5000), Seats: []string{"b"}})
 
@@ -372,7 +373,7 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 			n := g.Node("n1")
 			<-n.Done()
 			require.ErrorContains(t, n.Err(), want)
-			require.ErrorContains(t, n.Err(), `the command's argument is {"User":"secret\n\n`)
+			require.ErrorContains(t, n.Err(), `, and its argument is {"User":"secret\n\n`)
 			require.Less(t, len(n.Err().Error()), 800)
 			_, err = h.holders.Do(ctx, n, none{})
 			require.NotContains(t, err.Error(), "secret")

@@ -32,6 +32,8 @@ func (p *Prices) SetEuros(_ raft.Entry, price euroPrice) (none, error) {
 	return none{}, nil
 }
 
+// readme:begin
+
 type Prices struct {
 	Euros typed.Map[string, float64] // the old form, which only the old command writes
 	Cents typed.Map[string, int64]
@@ -84,6 +86,8 @@ var (
 	getPrice = typed.Query(prices, "price", (*Prices).Price)
 	_        = typed.Alarm(prices, "convert", (*Prices).NextConversion, (*Prices).Convert, typed.Since(2))
 )
+
+// readme:end
 
 // TestChangeOfAStoredType follows the steps in docs/STATE_MACHINES.md.
 func TestChangeOfAStoredType(t *testing.T) {

@@ -9,15 +9,16 @@ import (
 // mayPanic lists the functions outside internal/invariant that may panic, each with the reason.
 // Input and I/O are never one.
 var mayPanic = allowance{
-	"contrib/hashicorp/raft.go:Raft.crashOn":          "its programs expect a failure to end them",
-	"contrib/hashicorp/machine.go:abandon":            "Apply can't say otherwise that it did nothing",
-	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
-	"internal/sim/checkers/history.go:History.fail":   "ends a simulated run; recovered by it",
-	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
-	"test/internal/history/program.go:state.Apply":    "a history asks for it",
-	"admin/cluster.go:clusterHandler.relay":           "how net/http is told to break a connection",
-	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
-	"internal/sim/heal.go:Cluster.endIfStateWithheld": "ends a simulated run; recovered by it",
+	"contrib/hashicorp/raft.go:Raft.crashOn":             "its programs expect a failure to end them",
+	"contrib/hashicorp/machine.go:abandon":               "Apply can't say otherwise that it did nothing",
+	"raft/configuration_codec.go:EncodeConfiguration":    "its own types always encode",
+	"internal/sim/checkers/history.go:History.fail":      "ends a simulated run; recovered by it",
+	"internal/hosttest/hosttest.go:text.Apply":           "a test asks for it",
+	"test/internal/history/program.go:state.Apply":       "a history asks for it",
+	"test/internal/history/check_atomic.go:Ledger.Spoil": "a history asks for it",
+	"admin/cluster.go:clusterHandler.relay":              "how net/http is told to break a connection",
+	"admin/changes.go:body.end":                          "how net/http is told to break a connection",
+	"internal/sim/heal.go:Cluster.endIfStateWithheld":    "ends a simulated run; recovered by it",
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 

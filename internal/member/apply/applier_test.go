@@ -151,7 +151,7 @@ func TestPanicCountsNothingAsApplied(t *testing.T) {
 		at      string
 	}{
 		"singly": {&recorder{fail: boom}, 2, "at index 3: boom"},
-		"batch":  {&batcher{recorder: recorder{fail: boom}}, 0, "at index 1: boom"},
+		"batch":  {&batcher{recorder: recorder{fail: boom}}, 0, "at index 1: boom; that entry begins a batch, and the cause may be any entry up to index 4"},
 		"error":  {&batcher{err: errors.New("boom")}, 0, "batch of 4 commands from index 1: boom"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,6 +18,8 @@ type Panic struct {
 	Where string // what was running, for instance "the state machine at index 7"
 	Cause error
 	Stack []byte
+	// Detail says more about the entry that Where names, or is empty.
+	Detail string
 	// Argument is a bounded form of the argument of the command that has panicked. It is empty if that is not known.
 	Argument string
 }
@@ -41,13 +43,16 @@ func (p *Panic) Error() string {
 	if p.Argument == "" {
 		return p.summary()
 	}
-	return fmt.Sprintf("%s; the command's argument is %s", p.summary(), p.Argument)
+	return fmt.Sprintf("%s, and its argument is %s", p.summary(), p.Argument)
 }
 
 func (p *Panic) summary() string {
 	value := fmt.Sprint(p.Cause)
 	if strings.ContainsFunc(value, unicode.IsControl) {
 		value = strconv.Quote(value)
+	}
+	if p.Detail != "" {
+		value += "; " + p.Detail
 	}
 	return fmt.Sprintf("panic in %s: %s", p.Where, value)
 }
@@ -84,17 +89,17 @@ type commandReporter interface {
 // locatePanic returns the error for a panic of the state machine, with the entry that has caused it, as exactly as that
 // is known. It must be called by the deferred function.
 func (a *Applier) locatePanic(panicked any) *Panic {
-	where, argument := fmt.Sprintf("the state machine at index %d", a.at), ""
+	at, detail, argument := a.at, "", ""
 	if a.batchEnd > a.at {
-		where += fmt.Sprintf(" or later, in a batch that ends at index %d", a.batchEnd)
+		detail = fmt.Sprintf("that entry begins a batch, and the cause may be any entry up to index %d", a.batchEnd)
 	}
 	if reporter := findReporter(a.machine); reporter != nil {
 		if index, name, arg := reporter.RunningCommand(); index != 0 {
-			where, argument = fmt.Sprintf("the state machine at index %d, in the command %q", index, name), arg
+			at, detail, argument = index, fmt.Sprintf("the command is %q", name), arg
 		}
 	}
-	p := Recovered(where, panicked)
-	p.Argument = argument
+	p := Recovered(fmt.Sprintf("the state machine at index %d", at), panicked)
+	p.Detail, p.Argument = detail, argument
 	return p
 }
 

@@ -14,14 +14,18 @@ func options() []typed.Option { return []typed.Option{typed.Atomic()} }
 var slip = typed.Command(app, "slip", func(s *Store, e raft.Entry, panics bool) (Reading, error) {
 	_, _ = s.Increment(e, Increment{Counter: "slips"})
 	if panics {
-		panic("a slip")
+		var missing *Reading
+		return *missing, nil
 	}
 	return Reading{}, errors.New("it has slipped")
 }, typed.Since(2))
 
-func init() {
+var _ = addSlipRoute()
+
+func addSlipRoute() bool {
 	http.HandleFunc("POST /slips", func(w http.ResponseWriter, r *http.Request) {
 		got, err := slip.Do(r.Context(), self, r.FormValue("panic") != "")
 		reply(w, got, err)
 	})
+	return true
 }
