@@ -61,6 +61,12 @@ var caught = map[string]catch{
 	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
 	"a process that misses the leader stays out":     {"cluster", "every machine serves", 1},
 
+	"side effects: a held group acts":           {"cluster", "held does nothing", 1},
+	"side effects: a snapshot forgets the hold": {"cluster", "held does nothing", 1},
+	"side effects: a restore keeps the history": {"cluster", "history is told", 1},
+	"side effects: all groups have one history": {"cluster", "history is told", 1},
+	"side effects: a deletion does not wait":    {"cluster", "a deletion delivers", 1},
+
 	"an alarm goes by the leader's timer alone":      {"cluster", "alarms ring", 1},
 	"an alarm rings again when it is not due":        {"cluster", "alarms ring", 1},
 	"an alarm waits for the next command":            {"cluster", "alarms ring", 1},
@@ -98,6 +104,10 @@ var aimed = map[string]string{
 	"a copy comes only from the directory's leader":  "cut one link",
 	"a process that misses the leader stays out":     "cut one link",
 	"a cursor outlasts a restore":                    "restore a backup",
+	"side effects: a held group acts":                "restore a backup",
+	"side effects: a snapshot forgets the hold":      "restore a backup",
+	"side effects: a restore keeps the history":      "restore a backup",
+	"side effects: a deletion does not wait":         "delete by name",
 	"a replica that is behind refuses a cursor":      "garble messages",
 	"a reader passes over dropped events":            "cut one link,break a tenant",
 }
@@ -200,6 +210,18 @@ var historyMutants = []mutant{
 		{"own.Run != c.run || !c.trusted()", "own.Run != c.run"}}},
 	{"a process that misses the leader stays out", "cluster/sync.go", [][2]string{
 		{"own.Run != c.run || !c.trusted()", "own.Run != c.run && false"}}},
+
+	{"side effects: a held group acts", "typed/snapshot.go", [][2]string{
+		{"m.setHeld(flags&flagHeld != 0)", "m.setHeld(false)"}}},
+	{"side effects: a snapshot forgets the hold", "typed/snapshot.go", [][2]string{
+		{" | flag(m.Held(), flagHeld)", ""}}},
+	{"side effects: a restore keeps the history", "typed/history.go", [][2]string{
+		{"uint64(a.restored)", "0"}}},
+	{"side effects: all groups have one history", "typed/history.go", [][2]string{
+		{"{conf.life,", "{0,"}}},
+	{"side effects: a deletion does not wait", "cluster/deliveries.go", [][2]string{
+		{`waiting := await(); waiting != ""`, `waiting := ""; waiting != ""`},
+		{"\tawait()\n", "_ = await\n"}}},
 
 	{"an alarm goes by the leader's timer alone", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"},

@@ -24,7 +24,7 @@ var snapshotMutants = []mutant{
 	{"the state is never written for a follower", "internal/core/paper_snapshots.go", [][2]string{
 		{"if b.Failed && b.Last == c.snapshot.Last {", "if false {"}}},
 	{"a snapshot does not bring the time of its last entry", "internal/member/apply/snapshot.go",
-		[][2]string{{"a.applied, a.time = meta.Last, meta.Time", "a.applied = meta.Last"}}},
+		[][2]string{{"= meta.Last, meta.Time,", "= meta.Last, a.time,"}}},
 	{"time goes back to that of a restored backup", "internal/member/apply/restore.go",
 		[][2]string{{"if meta.Time.After(a.time) {", "if true {"}}},
 

@@ -20,7 +20,7 @@ var typedMutants = []mutant{
 	{"a feed drops an event that is not delivered", "typed/log.go", [][2]string{
 		{"needed = min(needed, p.count)", "_ = p"}}},
 	{"a receipt names only one of the deliveries", "typed/feed_delivery.go", [][2]string{
-		{`r.Deliveries[name] = ""`, "_ = name"}}},
+		{`r.Deliveries[d.name] = ""`, "_ = d"}}},
 	{"a comparison does not stop the timers", "typed/machine.go", [][2]string{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{

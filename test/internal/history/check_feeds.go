@@ -158,6 +158,9 @@ func (r *run) checkEvent(checker string, e typed.Event[Event]) {
 func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.checkSent(name, events); time.Now().Before(r.effects.downUntil) {
+		return errors.New("the receiver is down")
+	}
 	if r.receiver.oneIn(20) {
 		slow := time.After(r.receiver.upTo(lateness))
 		r.unlocked(func() {
@@ -180,6 +183,9 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 			r.Counts["events delivered"]++
 		}
 		r.delivered[e.Value.ID] = true
+		if e.Key == keys[added] {
+			r.effects.items[e.Value.Item] = true
+		}
 	}
 	return err
 }

@@ -33,6 +33,8 @@ type Directed interface {
 	Names(ctx context.Context, via raft.PeerID) ([]raft.GroupID, error)
 	// Backup returns what a [Restore] takes.
 	Backup(ctx context.Context, via raft.PeerID, name raft.GroupID) ([]byte, error)
+	// Release releases the group with a name, if it is held.
+	Release(ctx context.Context, via raft.PeerID, name raft.GroupID) error
 	// Ready returns the answer of a machine's readiness probe.
 	Ready(raft.PeerID) bool
 

@@ -26,6 +26,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/test/internal/history"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // The operator of a cluster uses the routes of package admin as raftctl does, which can't run in
@@ -105,9 +106,12 @@ func (s *processes) Do(ctx context.Context, c history.Command) error {
 		case history.Create:
 			return p.Create(ctx, string(c.Group))
 		case history.Delete:
-			return p.Delete(ctx, string(c.Group))
+			if c.Deliver {
+				return p.Delete(ctx, string(c.Group))
+			}
+			return p.Discard(ctx, string(c.Group))
 		case history.Restore:
-			return p.restore(ctx, string(c.Group), c.Backup, c.Seed%2 == 1)
+			return p.restore(ctx, string(c.Group), c.Backup, c.Seed%2 == 1, c.Hold)
 		case history.Discard:
 			return p.Host().Remove(ctx, c.Replica)
 		case history.Adopt:
@@ -181,7 +185,7 @@ func (s *processes) Backup(
 
 // restore gives a group that works its backup in place. Any other is replaced by a staged one, and
 // so is one that is far behind its backup.
-func (p *process) restore(ctx context.Context, name string, archive []byte, farBehind bool) error {
+func (p *process) restore(ctx context.Context, name string, archive []byte, farBehind, hold bool) error {
 	b, err := backupfile.Open(bytes.NewReader(archive))
 	if err != nil {
 		return err
@@ -195,12 +199,12 @@ func (p *process) restore(ctx context.Context, name string, archive []byte, farB
 		old = list.Groups[0]
 	}
 	if list.Quorum && !farBehind && (old.State == health.OK || old.State == health.Degraded) {
-		return p.upload(ctx, old, archive)
+		return p.upload(ctx, old, archive, hold)
 	}
 	staged, err := ask[adminjson.ClusterGroup](ctx, p, http.MethodPost,
 		fmt.Sprintf("/cluster/stage?name=%s&index=%d", name, max(b.Last, old.Applied)))
 	if err == nil {
-		err = p.upload(ctx, staged, archive)
+		err = p.upload(ctx, staged, archive, hold)
 	}
 	if err != nil {
 		return err
@@ -213,7 +217,7 @@ func (p *process) restore(ctx context.Context, name string, archive []byte, farB
 }
 
 // upload goes to the first replica that runs.
-func (p *process) upload(ctx context.Context, g adminjson.ClusterGroup, archive []byte) error {
+func (p *process) upload(ctx context.Context, g adminjson.ClusterGroup, archive []byte, hold bool) error {
 	for _, at := range g.Replicas {
 		if _, err := p.request(ctx, http.MethodGet, fmt.Sprintf("/~%s/status?group=%s", at, g.Group),
 			nil); err != nil {
@@ -221,11 +225,15 @@ func (p *process) upload(ctx context.Context, g adminjson.ClusterGroup, archive 
 		}
 		body, err := snapshot.RenameExport(bytes.NewReader(archive), "", g.Group)
 		if err == nil {
-			_, err = p.request(ctx, http.MethodPost, fmt.Sprintf("/~%s/restore?group=%s", at, g.Group), body)
+			_, err = p.request(ctx, http.MethodPost, fmt.Sprintf("/~%s/restore?group=%s&hold=%t", at, g.Group, hold), body)
 		}
 		return err
 	}
 	return fmt.Errorf("no replica of %s answers", g.Group)
+}
+
+func (s *processes) Release(ctx context.Context, via raft.PeerID, name raft.GroupID) error {
+	return s.call(ctx, via, func(ctx context.Context, p *process) error { return typed.Release(ctx, p.Group(string(name))) })
 }
 
 func (s *processes) WipeDirectory(id raft.PeerID) {

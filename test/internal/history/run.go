@@ -59,6 +59,7 @@ type run struct {
 
 	receiver         dice
 	delivered, rings map[uint64]bool // by the ids of events
+	effects          effects
 
 	machines  []*machine
 	groups    []*group // also the deleted ones
@@ -173,6 +174,7 @@ func newRun(seed uint64, open func(Program) System) *run {
 		receiver: newDice(seed, 1<<32+1), delivered: map[uint64]bool{}, rings: map[uint64]bool{}}
 	r.judge = judge{records: map[raft.GroupID]record{}, writes: map[int]*call{},
 		staleFor: lateness + lateness/2, Excuse: r.Excuse}
+	r.effects = effects{items: map[int]bool{}, histories: map[string]*course{}}
 	r.Counts = map[string]int{}
 	r.system = open(r)
 	if r.Traits = r.system.Traits(); r.Directed {

@@ -115,6 +115,10 @@ type Command struct {
 	Replica raft.GroupID // the id of the group whose replica to discard
 	Backup  []byte       // to restore
 	source  *call        // that has returned it
+
+	// Hold makes a restore hold the group. Deliver makes the deletion of a [Directed] system wait for deliveries instead
+	// of discarding events. A command that has failed is repeated without them.
+	Hold, Deliver bool
 }
 
 // MaxDelay is how long after the end of a command its last request may arrive.
@@ -130,6 +134,12 @@ func (c Command) String() string {
 	}
 	if c.Hesitation > 0 {
 		text += fmt.Sprintf(" (run after %v)", c.Hesitation)
+	}
+	if c.Hold {
+		text += " (hold)"
+	}
+	if c.Deliver {
+		text += " (deliver first)"
 	}
 	if c.Flaky {
 		text += " (flaky)"

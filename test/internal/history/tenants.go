@@ -45,7 +45,7 @@ func (r *run) createByName(d dice) bool {
 }
 
 func (r *run) deleteByName(d dice) bool {
-	return len(r.live()) > 1 && r.giveAnywhere(Command{Verb: Delete, Group: r.someName(d)}, d)
+	return len(r.live()) > 1 && r.deleteWhileReceiverIsDown(r.someName(d), d)
 }
 
 func (r *run) createAndDelete(d dice) (given bool) {
@@ -109,6 +109,8 @@ func (r *run) restoreBackup(d dice) bool {
 	}
 	if g, _ := r.aim(d); g != nil && d.oneIn(3) {
 		r.strike(g, d)
+	} else if d.oneIn(2) {
+		r.holdCopy(d)
 	}
 	return given
 }
@@ -137,6 +139,9 @@ func (r *run) endByName(c *command, err error) {
 	if r.close(c.call, err); err != nil {
 		r.owed = append(r.owed, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
 		return
+	}
+	if c.Deliver {
+		r.checkDeletionDelivered(c.call)
 	}
 	for _, g := range c.ends {
 		g.deleted = g.deleted || c.Verb == Delete

@@ -1,0 +1,149 @@
+package history
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Side effects stay right through copies, restores and deletions.
+const (
+	// From the end of a restore with a hold until the release, the group delivers nothing and rings no alarm.
+	heldDoesNothing = "held does nothing"
+	// Events that are sent with the same typed.Event.History are of one group, and of one course of it. A name has no
+	// more histories than its deletions and restores explain.
+	historyIsTold = "history is told"
+	// A deletion that was not told to discard events is done only when the events of all acknowledged writes are
+	// delivered.
+	deletionDelivers = "a deletion delivers"
+)
+
+// effects is what the receiver of a [Directed] system knows.
+type effects struct {
+	downUntil time.Time
+	// held is the name that is held for sure, or empty.
+	held      raft.GroupID
+	items     map[int]bool // whose events were delivered
+	histories map[string]*course
+}
+
+// course is what was sent with one typed.Event.History.
+type course struct {
+	name raft.GroupID
+	ids  map[int]uint64 // by Event.Number
+}
+
+// checkSent is called for all events that reach the receiver, also for those that it refuses.
+func (r *run) checkSent(name raft.GroupID, events []typed.Event[Event]) {
+	if name == r.effects.held {
+		r.failf(heldDoesNothing, "%s is held, and delivers %+v", name, events[0])
+	}
+	for _, e := range events {
+		c := r.effects.histories[e.History]
+		if c == nil {
+			c = &course{name, map[int]uint64{}}
+			r.effects.histories[e.History] = c
+			r.checkNewHistory(name)
+		}
+		if id, sent := c.ids[e.Value.Number]; c.name != name || sent && id != e.Value.ID {
+			r.failf(historyIsTold, "%s delivers %+v, and with the same history %s has delivered other events", name, e, c.name)
+		}
+		c.ids[e.Value.Number] = e.Value.ID
+	}
+}
+
+func (r *run) checkNewHistory(name raft.GroupID) {
+	r.Counts["histories of events"]++
+	count := 0
+	for _, c := range r.effects.histories {
+		if c.name == name {
+			count++
+		}
+	}
+	// A recovery also starts a history, and so may the repair of the side that it has left out.
+	record, now := r.judge.records[name], r.now()
+	if resets := record.resets(0, now); count > 1+len(resets) && len(record.during(0, now, recovery)) == 0 {
+		r.failf(historyIsTold, "%s has had %d histories, with only these calls to explain that: %v", name, count, resets)
+	}
+}
+
+// checkDeletionDelivered follows the success of a deletion that waits for deliveries.
+func (r *run) checkDeletionDelivered(c *call) {
+	r.Counts["deletions that wait for deliveries"]++
+	record := r.judge.records[c.name]
+	createdAgain := len(record.during(c.began, c.ended, creation)) > 0
+	for _, w := range record {
+		if w.kind != write || !w.succeeded() || createdAgain && w.ended > c.began || r.effects.items[w.item] {
+			continue
+		}
+		if slices.Equal(record.resets(w.began, c.ended), []*call{c}) {
+			r.failf(deletionDelivers, "%v has dropped the event of %v", c, w)
+		}
+	}
+}
+
+// deleteWhileReceiverIsDown deletes a group just after a write whose event has to wait.
+func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
+	if m := r.anywhere(d); m != nil {
+		r.effects.downUntil = time.Now().Add(d.upTo(4 * time.Second))
+		r.ask(write, name, m)
+	}
+	return r.giveAnywhere(Command{Verb: Delete, Group: name, Deliver: true}, d)
+}
+
+// holdCopy restores a backup with a hold, in place or under another name. The held group takes writes, snapshots and
+// restarts, and is then released.
+func (r *run) holdCopy(d dice) {
+	if !r.settle() {
+		return
+	}
+	from := r.someName(d)
+	r.effects.downUntil = time.Now().Add(time.Second) // so that the backup has undelivered events
+	r.writeSome(from, 5, d)
+	if !r.backUp(from, d) {
+		return
+	}
+	source := r.backups[len(r.backups)-1]
+	name := pick(d, []raft.GroupID{from, pick(d, names)})
+	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
+	if !r.insist(c, 1, d) {
+		return // it is repeated without the hold
+	}
+	r.Counts["holds"]++
+	r.effects.held = name
+	before, errBefore := r.tail(name, r.anywhere(d))
+	r.writeSome(name, 20, d)
+	for _, m := range filter(r.machines, (*machine).runs) {
+		r.halt(m, d.oneIn(2))
+		r.boot(m)
+	}
+	r.pause(lateness)
+	if after, err := r.tail(name, r.anywhere(d)); err == nil && errBefore == nil && len(after.Rung) > len(before.Rung) {
+		r.failf(heldDoesNothing, "%s is held, and has rung %v", name, after.Rung[len(before.Rung):])
+	}
+	r.release(name, d)
+}
+
+func (r *run) writeSome(name raft.GroupID, count int, d dice) {
+	for range count {
+		r.ask(write, name, r.anywhere(d))
+	}
+}
+
+func (r *run) release(name raft.GroupID, d dice) {
+	r.logf("release %s", name)
+	r.effects.held = ""
+	var err error
+	if !r.await(3*lateness, func() bool {
+		via := r.anywhere(d).ID
+		r.disturbed = time.Now() // the alarms that have become due are late
+		r.unlocked(func() { err = r.directed.Release(context.Background(), via, name) })
+		return err == nil
+	}) {
+		r.failf(everythingEnds, "%s can't be released: %v", name, err)
+	}
+	r.disturbed = time.Now()
+}
