@@ -73,14 +73,20 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
+	var err error
 	if orWitness && s.Configuration.IsWitness(s.ID) {
-		return h.isCurrentWitness(ctx, &s)
+		err = h.isCurrentWitness(ctx, &s)
+	} else {
+		_, err = h.node.Read(ctx, node.MaxStale(readyLag))
 	}
-	_, err := h.node.Read(ctx, node.MaxStale(readyLag))
+	// A member with an empty data directory learns that it has no vote only while it catches up, so check that last.
+	if err == nil && slices.Contains(h.node.Status().NoVote, s.ID) {
+		return errors.New("this member has lost its log, and has no vote until it is up to date")
+	}
 	return err
 }
 
-// isCurrentWitness returns nil if a witness has its vote, and the entries that were committed when
+// isCurrentWitness returns nil if a witness has the entries that were committed when
 // it last heard the leader. It can't make a read to find out.
 func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
 	switch {
@@ -88,8 +94,6 @@ func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
 		return errors.New("the witness leads until a full voter is up to date")
 	case time.Since(s.LeaderContact) > readyLag:
 		return raft.ErrNoLeader
-	case slices.Contains(s.NoVote, s.ID):
-		return errors.New("the witness has lost its log, and has no vote until it is up to date")
 	}
 	for h.node.Status().Commit < s.LeaderCommit {
 		select {
