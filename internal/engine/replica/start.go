@@ -158,7 +158,7 @@ func (r *Replica) boot() error {
 		Logger:   r.log,
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
-		Propose: r.proposeRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
+		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) },
 	}, meta)
 	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.

@@ -51,6 +51,11 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	if err := backup.Verify(); err != nil {
 		return raft.NotAppended, err
 	}
+	if admit := s.o.AdmitRestore; admit != nil {
+		if err := admit(ctx, b.size); err != nil {
+			return raft.NotAppended, err
+		}
+	}
 	log := s.log.With("last", backup.Meta().Last.String(), "bytes", b.size)
 	log.Info("raft: restoring a backup")
 	last := backup.Meta().Last.Index

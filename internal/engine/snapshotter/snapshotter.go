@@ -38,6 +38,8 @@ type Options struct {
 	Now       func() time.Duration // the member's clock
 	Applied   func() raft.Index    // the last entry that the state machine has applied
 	Propose   Propose              // proposes an entry of a restore
+	// AdmitRestore, if not nil, returns an error if the group can't take a backup of the given size now.
+	AdmitRestore func(ctx context.Context, size int64) error
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
 	Took            func(time.Duration) // called with the duration of each full snapshot
