@@ -30,7 +30,13 @@ command that is not in the log of the chosen survivor is lost.
 5. Put that directory back, and start the members that the command names.
 
 A witness has no state, so it is never chosen, and is no member afterwards. Name its directory all
-the same: with it the survivors may be a majority, and then nothing has to be lost.
+the same: if its log continues that of the chosen survivor, the recovery keeps every entry in it.
+
+If no full member's directory is left, or none connects to the witness's log, a backup may:
+
+  raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE --voter ID=HOST:PORT
+
+This makes the directory of the only voter from the backup and the witness's later entries.
 
 If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.
 
@@ -41,12 +47,16 @@ that have a majority are left alone. --voter needs --group.`
 func (t *tool) recoverCommand() *cobra.Command {
 	var yes bool
 	var voters, except []string
+	var backup string
 	c := &cobra.Command{Use: "recover DIR...", Args: cobra.MinimumNArgs(1),
 		Short: "Let the survivors of a lost quorum continue, with the longest log", Long: recoverHelp,
 		RunE: action(func(ctx context.Context, dirs []string) error {
 			peers, err := message.SplitPeers(voters)
 			if err != nil {
 				return failed(err, "correct --voter")
+			}
+			if backup != "" {
+				return t.recoverFromBackup(ctx, backup, dirs, peers, yes)
 			}
 			if t.group == "" && len(peers) == 0 && slices.ContainsFunc(dirs, datadir.IsHost) {
 				return t.recoverHosts(ctx, dirs, items(except...), yes)
@@ -72,28 +82,34 @@ func (t *tool) recoverCommand() *cobra.Command {
 			if err := t.refuseIfLed(ctx, r.survivor); err != nil {
 				return err
 			}
-			next, err := r.apply(true)
-			if errors.Is(err, raft.ErrBadConfiguration) {
-				return failed(err, "correct --voter")
-			}
-			if err != nil {
-				return dirFailure(r.survivor.Dir, err)
-			}
-			if yes {
-				if _, err := r.apply(false); err != nil {
-					return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
-						Next: "look at the last lines of " + r.survivor.Dir + "/audit.log, and repeat the command"}
-				}
-			}
-			next.Index = 0
-			r.Members = next.String()
-			return t.print(r, r.String())
+			return t.finishRecovery(r)
 		})}
+	c.Flags().StringVar(&backup, "backup", "", "a backup `FILE` that the log of the witness continues")
 	c.Flags().StringArrayVar(&voters, "voter", nil, "a voter from now on, as `ID=HOST:PORT`: the "+
 		"chosen survivor, and others that have data and will be started (default: all whose "+
 		"directories are given)")
 	exceptFlag(c, &except)
 	return yesFlag(c, &yes)
+}
+
+// finishRecovery checks a recovery that was decided, carries it out if it is confirmed, and prints the result.
+func (t *tool) finishRecovery(r *recovery) error {
+	next, err := r.apply(true)
+	if errors.Is(err, raft.ErrBadConfiguration) {
+		return failed(err, "correct --voter")
+	}
+	if err != nil {
+		return dirFailure(r.survivor.Dir, err)
+	}
+	if r.Changed {
+		if _, err := r.apply(false); err != nil {
+			return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
+				Next: "look at the last lines of " + r.survivor.Dir + "/audit.log, and repeat the command"}
+		}
+	}
+	next.Index = 0
+	r.Members = next.String()
+	return t.print(r, r.String())
 }
 
 // refuseIfLed fails if a running member knows a leader of the directory's group. No answer is no
@@ -123,10 +139,15 @@ type recovery struct {
 	Members     string       `json:"members"` // from now on
 	Lost        []string     `json:"lost"`    // the members that must never start again with their data
 	Directories []*directory `json:"directories"`
+	// Witness is the witness whose entries are appended to the survivor's log, if any.
+	Witness raft.PeerID `json:"witness,omitempty"`
 
 	survivor *directory
 	voters   []raft.Peer
 	intact   bool // a majority has its data
+	witness  *directory
+	// unusedLogs explains, for each witness that is ahead of the survivor, why its log can't be used.
+	unusedLogs []string
 }
 
 // decide chooses the survivor and the voters, unless there is no need to lose anything.
@@ -142,8 +163,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	if !slices.ContainsFunc(r.Directories, func(d *directory) bool { return !d.Witness }) {
 		return &failure{Text: "a witness has no state to continue with", Changed: "no", code: exitDamage,
-			Next: "name the directory of a full member. If none is left, make a new group from a backup " +
-				"with raftctl dir import"}
+			Next: "name the directory of a full member. If none is left, name a backup with --backup, or " +
+				"make a new group from one with raftctl dir import"}
 	}
 	if r.survivor == nil {
 		return &failure{Text: "no directory has a sound log with all of the state", Changed: "no",
@@ -158,10 +179,14 @@ func (r *recovery) decide(voters []raft.Peer) error {
 			here), "start them: the group continues, and nothing is lost. If their addresses have "+
 			"changed, give all of them the new ones in Options.Peers")
 	}
+	if r.chooseWitness(); r.witness != nil {
+		if later := &r.witness.report.Configuration; later.IsVoter(r.Survivor) {
+			before = later
+		}
+	}
 	if r.voters = voters; len(voters) == 0 {
 		for _, d := range r.Directories {
-			if p, member := before.Peer(d.ID); member && d.usable() &&
-				(d.counts(before) || d == r.survivor && d.givenUp()) {
+			if p, member := before.Peer(d.ID); member && d.usable() && (d.counts(before) || d == r.survivor) {
 				r.voters = append(r.voters, p)
 			}
 		}
@@ -172,27 +197,23 @@ func (r *recovery) decide(voters []raft.Peer) error {
 				"leave it out of --voter, and add it later with an empty directory")
 		}
 	}
-	r.Lost = []string{}
-	for _, p := range before.Members() {
-		if !slices.ContainsFunc(r.voters, func(v raft.Peer) bool { return v.ID == p.ID }) {
-			r.Lost = append(r.Lost, string(p.ID))
-		}
-	}
+	r.listLost()
 	return nil
 }
 
-// findRemovedWitnesses marks the witnesses that only another member's log still lists.
-func (r *recovery) findRemovedWitnesses() {
-	for _, d := range r.Directories {
-		_, member := d.report.Configuration.Peer(d.ID)
-		lists := func(other *directory) bool { return other.report.Configuration.IsWitness(d.ID) }
-		d.Witness = d.Witness || !member && slices.ContainsFunc(r.Directories, lists)
+// listLost lists the members that the recovery excludes.
+func (r *recovery) listLost() {
+	members := r.survivor.report.Configuration.Members()
+	if r.witness != nil {
+		members = slices.Concat(members, r.witness.report.Configuration.Members())
 	}
-}
-
-// aheadOfSurvivor reports whether d is a witness with entries that the survivor lacks.
-func (r *recovery) aheadOfSurvivor(d *directory) bool {
-	return d.Witness && raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))
+	r.Lost = []string{}
+	for _, p := range members {
+		stays := slices.ContainsFunc(r.voters, func(v raft.Peer) bool { return v.ID == p.ID })
+		if !stays && !slices.Contains(r.Lost, string(p.ID)) {
+			r.Lost = append(r.Lost, string(p.ID))
+		}
+	}
 }
 
 // usable reports whether the member could lead with what is in the directory.
@@ -311,15 +332,18 @@ func (r *recovery) comparison() string {
 func (r *recovery) String() string {
 	lines := []string{r.comparison(), ""}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	if i := slices.IndexFunc(r.Directories, r.aheadOfSurvivor); i < 0 {
-		add("The longest log (*) is that of %s.", r.Survivor)
-	} else {
-		w := r.Directories[i]
+	if slices.ContainsFunc(r.Directories, r.aheadOfSurvivor) {
 		add("The longest log of a full member (*) is that of %s.", r.Survivor)
-		add("The log of the witness %s is longer, up to entry %v, but a recovery can't use it. Keep a "+
-			"copy:\nraftctl dir log %s shows the entries.", w.ID, raft.LogID(w.Last), w.Dir)
+	} else {
+		add("The longest log (*) is that of %s.", r.Survivor)
 	}
-	add("Every acknowledged command after entry %v is lost.", raft.LogID(r.survivor.Last))
+	lines = append(lines, r.unusedLogs...)
+	last := r.survivor.Last
+	if w := r.witness; w != nil {
+		last = w.Last
+		add("The log of the witness %s is longer, and continues it. Its entries are kept.", w.ID)
+	}
+	add("Every acknowledged command after entry %v is lost.", raft.LogID(last))
 	add("Members from now on: %s", r.Members)
 	lost := strings.Join(r.Lost, ", ")
 	if lost != "" {

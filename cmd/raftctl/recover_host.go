@@ -23,6 +23,8 @@ func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
 	case datadir.IsHost(r.Dir):
 		next, err := datadir.RecoverHost(r.Dir, map[raft.GroupID][]raft.Peer{g: r.voters}, dryRun)
 		return next[g], err
+	case r.witness != nil:
+		return datadir.RecoverWithWitness(r.Dir, r.witness.Dir, r.voters, dryRun)
 	case dryRun:
 		return node.Recover(r.Dir, r.voters, node.DryRun())
 	}

@@ -116,5 +116,5 @@ func TestDirectoryOfAWitnessIsNoSource(t *testing.T) {
 	require.Contains(t, out, "The log of the witness w1 is longer")
 	require.Contains(t, out, "Members from now on: voters [n2=n2:7000]\n")
 	g.start("n2")
-	require.Equal(t, "a", g.state("n2"))
+	require.Equal(t, "ab", g.state("n2"))
 }

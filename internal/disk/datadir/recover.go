@@ -25,46 +25,78 @@ import (
 // Recover performs a forced recovery in the data directory of a stopped member: it replaces the members of a group that
 // has permanently lost its quorum. It first copies the log to another directory. It then appends the new configuration
 // to the log, as a leader of a later term would have, and returns it. With dryRun it only returns the configuration.
-func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
+func Recover(dir string, voters []raft.Peer, dryRun bool) (raft.Configuration, error) {
+	return RecoverWithWitness(dir, "", voters, dryRun)
+}
+
+// RecoverWithWitness is like [Recover], but first appends the entries that the member lacks from the log in witnessDir,
+// unless witnessDir is empty. The error wraps [ErrNotContinued] if that log does not continue the member's.
+func RecoverWithWitness(dir, witnessDir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
 	if IsHost(dir) {
 		return next, fmt.Errorf("%w: %s is the directory of a Host: use raftctl dir recover",
 			raft.ErrFormat, dir)
 	}
-	cluster, id, err := logmanager.OwnerOf(filepath.Join(dir, "log"))
-	if err != nil {
-		return next, err
-	}
-	d := Dir{Path: dir, Member: transport.Member{Cluster: cluster, ID: id},
-		Logger: slog.New(slog.DiscardHandler), ReadOnly: dryRun}
-	d.Covered = d.covered
-	store, err := d.OpenLog()
+	d, store, err := openForRecovery(dir, dryRun)
 	if err != nil {
 		return next, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	groups := store.Groups()
-	if len(groups) != 1 {
-		return next, fmt.Errorf("the log in %s has %d groups, expected one", dir, len(groups))
-	}
-	d.Member.Group = groups[0]
 	var plan recovery
+	if witnessDir != "" {
+		if plan.witness, err = openWitnessLog(witnessDir); err != nil {
+			return next, err
+		}
+		defer func() { err = errors.Join(err, plan.witness.store.Close()) }()
+	}
 	if next, err = plan.add(d, store, voters); err != nil || dryRun {
 		return next, err
 	}
 	return next, plan.carryOut(d, store)
 }
 
+// openForRecovery opens the log in the data directory of a stopped member of one group.
+func openForRecovery(dir string, readOnly bool) (d Dir, store *logmanager.Segments, err error) {
+	cluster, id, err := logmanager.OwnerOf(filepath.Join(dir, logDir))
+	if err != nil {
+		return d, nil, err
+	}
+	d = Dir{Path: dir, Member: transport.Member{Cluster: cluster, ID: id},
+		Logger: slog.New(slog.DiscardHandler), ReadOnly: readOnly}
+	d.Covered = d.covered
+	if store, err = d.OpenLog(); err != nil {
+		return d, nil, err
+	}
+	groups := store.Groups()
+	if len(groups) != 1 {
+		err := fmt.Errorf("the log in %s has %d groups, expected one", dir, len(groups))
+		return d, nil, errors.Join(err, store.Close())
+	}
+	d.Member.Group = groups[0]
+	return d, store, nil
+}
+
 // recovery collects the log writes and audit records for the groups that are recovered in one data directory.
 type recovery struct {
 	writes  []logmanager.Write
 	records []AuditRecord
+	// witness, if not nil, has entries to append before the writes. A group with a witness is alone in its directory.
+	witness *witnessLog
+}
+
+// plannedTail returns the in-memory log to which the recovery of the group of d appends its configuration. It stores
+// nothing, but reads all entries that the witness will contribute, so damage shows before anything has changed.
+func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail, error) {
+	if r.witness == nil {
+		return d.tail(store)
+	}
+	return r.witness.extend(d, store, discard)
 }
 
 // add plans the recovery of the group of d, and returns its new configuration.
 func (r *recovery) add(
 	d Dir, store logmanager.Store, voters []raft.Peer,
 ) (next raft.Configuration, err error) {
-	tail, err := d.tail(store)
+	tail, err := r.plannedTail(d, store)
 	if err != nil {
 		return next, err
 	}
@@ -102,6 +134,12 @@ func (r *recovery) carryOut(d Dir, store logmanager.Store) error {
 	return d.audit(r.records, func() error {
 		if err := copyLog(filepath.Join(d.Path, logDir), filepath.Join(d.Path, name)); err != nil {
 			return fmt.Errorf("copy the log: %w", err)
+		}
+		if r.witness != nil {
+			write := func(w logmanager.Write) error { return store.Write([]logmanager.Write{w}) }
+			if _, err := r.witness.extend(d, store, write); err != nil {
+				return err
+			}
 		}
 		return store.Write(r.writes)
 	})

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// findRemovedWitnesses marks the witnesses that only another member's log still lists.
+func (r *recovery) findRemovedWitnesses() {
+	for _, d := range r.Directories {
+		_, member := d.report.Configuration.Peer(d.ID)
+		lists := func(other *directory) bool { return other.report.Configuration.IsWitness(d.ID) }
+		d.Witness = d.Witness || !member && slices.ContainsFunc(r.Directories, lists)
+	}
+}
+
+// aheadOfSurvivor reports whether d is a witness with entries that the survivor lacks.
+func (r *recovery) aheadOfSurvivor(d *directory) bool {
+	return d.Witness && raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))
+}
+
+// chooseWitness chooses the witness with the longest log that continues the survivor's, if there is one.
+func (r *recovery) chooseWitness() {
+	for _, d := range r.Directories {
+		if !r.aheadOfSurvivor(d) || r.witness != nil && !raft.LogID(r.witness.Last).Less(raft.LogID(d.Last)) {
+			continue
+		}
+		if err := datadir.CheckWitnessLog(r.Dir, d.Dir); err != nil {
+			r.unusedLogs = append(r.unusedLogs, fmt.Sprintf("The log of the witness %s is longer, up to entry %v, "+
+				"but %v.\nWith a backup of entry %d or later, --backup keeps its entries. Otherwise keep a copy: "+
+				"raftctl dir log %s shows them.", d.ID, raft.LogID(d.Last), err, d.First-1, d.Dir))
+			continue
+		}
+		r.witness, r.Witness = d, d.ID
+	}
+}
+
+// recoverFromBackup makes the directory dirs[0] of the only voter from a backup and the log of the witness in dirs[1].
+func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string, voters []raft.Peer, yes bool) error {
+	if len(dirs) != 2 || len(voters) != 1 {
+		return failed(errors.New("--backup needs a new directory, the directory of the witness, and one --voter"),
+			"run raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE --voter ID=HOST:PORT")
+	}
+	w, err := t.inspectGroup(dirs[1], false)
+	if err != nil {
+		return err
+	}
+	if !w.Witness {
+		return failed(fmt.Errorf("%s is not the intact directory of a witness", w.Dir),
+			"name the new directory first, and that of the witness second")
+	}
+	members := &w.report.Configuration
+	if err := errors.Join(message.CheckNoWitness(members, voters), (&raft.Configuration{Voters: voters}).Validate(),
+		message.CheckNewPeers(members, voters, address.Check)); err != nil {
+		return failed(err, "correct --voter")
+	}
+	if err := t.refuseIfLed(ctx, w); err != nil {
+		return err
+	}
+	b, err := openBackup(ctx, file)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	if b.archive != nil || b.Cluster != w.Cluster || b.Group != w.Group {
+		return failed(fmt.Errorf("%s is not a backup of group %s%s", file, w.Group, ofCluster(w.Cluster)),
+			"name a backup of the witness's group")
+	}
+	id := voters[0].ID
+	target := datadir.Dir{Path: dirs[0], Member: transport.Member{Cluster: w.Cluster, Group: w.Group, ID: id},
+		Logger: slog.New(slog.DiscardHandler), ReadOnly: !yes}
+	meta, err := target.UnpackForRecovery(b, w.Dir)
+	if errors.Is(err, datadir.ErrNotContinued) {
+		return failed(err, "name a later backup of this group, or make a new group from this one with raftctl dir import")
+	}
+	if err != nil {
+		return dirFailure(target.Path, err)
+	}
+	unpacked := &directory{Dir: target.Path, Cluster: w.Cluster, Group: w.Group, ID: id, Last: position(meta.Last),
+		report: &datadir.Report{Configuration: meta.Configuration}}
+	r := &recovery{Changed: yes, Survivor: id, Dir: target.Path, Directories: []*directory{unpacked, w}, Witness: w.ID,
+		survivor: unpacked, voters: voters, witness: w}
+	r.listLost()
+	if yes {
+		return t.finishRecovery(r)
+	}
+	r.Members = (&raft.Configuration{Voters: voters}).String()
+	return t.print(r, r.String())
+}

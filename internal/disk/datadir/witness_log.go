@@ -1,0 +1,197 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// A witness has no state, so a group can't be recovered from its directory alone. But its log may continue the log of
+// a full member, or a backup. A forced recovery then first appends the witness's entries, as the witness would have
+// done as an interim leader.
+
+// ErrNotContinued means that a witness's log does not continue a member's log or a backup.
+var ErrNotContinued = errors.New("the log of the witness can't be used")
+
+// copyBytes is the size of the batches in which a witness's entries are copied.
+const copyBytes = 4 << 20
+
+// witnessLog is the open log of a stopped witness.
+type witnessLog struct {
+	dir   Dir
+	store *logmanager.Segments
+	tail  *logmanager.Tail
+}
+
+// openWitnessLog opens the log in a witness's data directory for reading.
+func openWitnessLog(path string) (_ *witnessLog, err error) {
+	w := &witnessLog{}
+	if w.dir, w.store, err = openForRecovery(path, true); err != nil {
+		return nil, err
+	}
+	if w.tail, err = w.dir.tail(w.store); err != nil {
+		return nil, errors.Join(err, w.store.Close())
+	}
+	return w, nil
+}
+
+// lastShared returns the last entry that the witness's log shares with another log. By Log Matching (§5.3) the logs
+// agree up to that entry. It fails unless the witness's log is the longer one of the same history.
+func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
+	own, their := w.tail.Configuration(), other.Configuration()
+	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
+	switch {
+	case differ(own.Life, their.Life) || differ(uint64(own.Origin), uint64(their.Origin)):
+		return 0, fmt.Errorf("%w: it belongs to another group of the same name", ErrNotContinued)
+	case own.Recovery.Less(their.Recovery):
+		return 0, fmt.Errorf("%w: the witness was given up in an earlier recovery", ErrNotContinued)
+	case !other.Last().Less(w.tail.Last()):
+		return 0, fmt.Errorf("%w: it has nothing after entry %v", ErrNotContinued, other.Last())
+	}
+	base := max(w.tail.First(), other.First()) - 1
+	for i := min(w.tail.Last().Index, other.Last().Index); i >= base && i > 0; i-- {
+		a, _ := w.tail.TermAt(i)
+		if b, _ := other.TermAt(i); a == b {
+			return i, nil
+		}
+	}
+	return 0, fmt.Errorf("%w: it begins with entry %d, and does not connect to entry %v", ErrNotContinued,
+		w.tail.First(), other.Last())
+}
+
+// appendTo replaces the entries after shared with those of the witness, and passes each resulting write to store.
+// After any number of these writes the log is valid, so a recovery that was interrupted can be repeated.
+func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store func(logmanager.Write) error) error {
+	if term := w.tail.HardState().Term; tail.HardState().Term < term {
+		tail.SetHardState(raft.HardState{Term: term})
+	}
+	if shared < tail.Last().Index {
+		tail.Truncate(shared + 1)
+	}
+	for last := w.tail.Last().Index; tail.Last().Index < last; {
+		entries, err := w.store.Read(w.dir.Member.Group, tail.Last().Index+1, last, copyBytes, nil)
+		if err == nil {
+			err = tail.Append(entries...)
+		}
+		if err != nil {
+			return fmt.Errorf("read the log in %s: %w", w.dir.Path, err)
+		}
+		var write logmanager.Write
+		tail.TakeWrite(&write)
+		write.Group = w.dir.Member.Group
+		if err := store(write); err != nil {
+			return err
+		}
+		tail.Written(write.Seq)
+		tail.Release(last)
+	}
+	return nil
+}
+
+// extend returns the in-memory log of the member in d, continued with the witness's entries. It passes the writes that
+// store those entries to write.
+func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.Tail, error) {
+	if m := w.dir.Member; m.Cluster != d.Member.Cluster || m.Group != d.Member.Group {
+		return nil, fmt.Errorf("%w: %s belongs to group %s", raft.ErrWrongCluster, w.dir.Path, m.Group)
+	}
+	tail, err := d.tail(store)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := w.lastShared(tail)
+	if err != nil {
+		return nil, err
+	}
+	if shared < d.covered(d.Member.Group) {
+		return nil, fmt.Errorf("%w: it contradicts the snapshot in %s", ErrNotContinued, d.Path)
+	}
+	return tail, w.appendTo(tail, shared, write)
+}
+
+// CheckWitnessLog returns nil if [RecoverWithWitness] can continue the log in dir with the log in witnessDir.
+func CheckWitnessLog(dir, witnessDir string) (err error) {
+	w, err := openWitnessLog(witnessDir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.store.Close()) }()
+	d, store, err := openForRecovery(dir, true)
+	if err != nil {
+		return err
+	}
+	_, err = w.extend(d, store, discard)
+	return errors.Join(err, store.Close())
+}
+
+func discard(logmanager.Write) error { return nil }
+
+// UnpackForRecovery creates the data directory of a member of the backup's own group, with the backup as its snapshot
+// and an empty log. The member has no vote, so the directory is useful only for [RecoverWithWitness].
+//
+// It fails, and creates nothing, unless the log in witnessDir continues the backup. If d is read-only, it only checks
+// that.
+func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.SnapshotMeta, err error) {
+	backup, err = snapshot.ReconfigureExport(backup, func(m raft.SnapshotMeta) raft.Configuration {
+		meta = m // only read the metadata
+		return m.Configuration
+	})
+	if err != nil {
+		return meta, err
+	}
+	if err := checkContinues(witnessDir, meta); err != nil {
+		return meta, err
+	}
+	if (Dir{Path: d.Path}).HasLog() { // a read-only file system would pretend that the directory exists
+		return meta, fmt.Errorf("%s %w", d.Path, errOccupied)
+	}
+	if d.ReadOnly {
+		return meta, nil
+	}
+	undoLog, undoSnapshots := d.undoer(logDir), d.undoer(snapshotDir)
+	if err := d.unpack(backup, meta); err != nil {
+		return meta, errors.Join(err, undoLog(), undoSnapshots())
+	}
+	return meta, nil
+}
+
+// checkContinues returns an error unless the log in witnessDir continues a snapshot.
+func checkContinues(witnessDir string, meta raft.SnapshotMeta) error {
+	w, err := openWitnessLog(witnessDir)
+	if err != nil {
+		return err
+	}
+	empty := logmanager.Stored{HardState: raft.HardState{Term: meta.Last.Term}, Base: meta.Last, Last: meta.Last}
+	tail, err := logmanager.NewTail(empty, meta, 0)
+	if err == nil {
+		_, err = w.lastShared(tail)
+	}
+	return errors.Join(err, w.store.Close())
+}
+
+// unpack stores a backup as the member's snapshot, and creates an empty log that continues after it.
+func (d Dir) unpack(backup io.Reader, meta raft.SnapshotMeta) (err error) {
+	snapshots, err := d.OpenSnapshots()
+	if err != nil {
+		return d.explainOpen(err)
+	}
+	defer func() { err = errors.Join(err, snapshots.Close()) }()
+	if _, found := snapshots.Newest(); found {
+		return fmt.Errorf("%s %w", d.Path, errOccupied)
+	}
+	if _, err := snapshots.Import(backup); err != nil {
+		return err
+	}
+	store, err := d.OpenLog()
+	if err != nil {
+		return d.explainOpen(err)
+	}
+	hard := raft.HardState{Term: meta.Last.Term, Incarnation: max(message.ForeignIncarnation+1, rand.Uint64())}
+	write := logmanager.Write{Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last}
+	return errors.Join(store.Write([]logmanager.Write{write}), store.Close())
+}
