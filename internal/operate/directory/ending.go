@@ -54,6 +54,22 @@ type Collector struct {
 	Expiry time.Duration
 
 	since map[raft.Index]time.Duration // when it first saw the entries that it waits for
+
+	// processes are those that the directory listed when the collector last looked.
+	processes []raft.PeerID
+	// unpolledUntil is when the copies of all forgotten processes have expired. No poll asks such a process, although it
+	// may have got a copy from another one just before it was forgotten.
+	unpolledUntil time.Duration
+}
+
+// noteForgotten looks for processes that have left the directory since its last call.
+func (c *Collector) noteForgotten(s *State, now time.Duration) {
+	for _, id := range c.processes {
+		if _, listed := s.processes[id]; !listed {
+			c.unpolledUntil = now + c.Expiry
+		}
+	}
+	c.processes = slices.AppendSeq(c.processes[:0], maps.Keys(s.processes))
 }
 
 // Poll is the result of asking all processes whether their copies have reached an index.
@@ -66,6 +82,7 @@ type Poll struct {
 // Observe notes what the state waits for. It reports whether there is anything, and whether a poll
 // could settle some of that now.
 func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
+	c.noteForgotten(s, now)
 	since := map[raft.Index]time.Duration{}
 	age := func(i raft.Index) time.Duration {
 		at, known := c.since[i]
@@ -108,9 +125,11 @@ func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Comm
 	for some := range slices.Chunk(ended, maxCollected) {
 		commands = append(commands, Command{Ended: some})
 	}
+	c.noteForgotten(s, now)
+	allHavePoll := len(p.Behind) == 0 && now >= c.unpolledUntil
 	var release raft.Index
 	for _, at := range s.reserved {
-		if older(at, c.Expiry) || at <= p.Index && len(p.Behind) == 0 {
+		if older(at, c.Expiry) || at <= p.Index && allHavePoll {
 			release = max(release, at)
 		}
 	}

@@ -88,3 +88,23 @@ func TestOnlyARetirementReleasesAProcessThatMayServeADeletedGroup(t *testing.T) 
 	}
 	require.Equal(t, []bool{false, false, false}, needed())
 }
+
+// A process that reaches the directory only through others counts as dead. It is forgotten as soon as those stop
+// hearing it, and then still trusts its copy.
+func TestANameStaysReservedForAProcessThatWasJustForgotten(t *testing.T) {
+	const expiry = 11 * time.Second
+	d := newTester(t)
+	g := d.ready("g")
+	c := Collector{Patience: time.Second, Expiry: expiry}
+	c.Observe(d.State, 0)
+
+	d.do(Command{Forget: "e"})
+	c.Observe(d.State, time.Second)
+	d.do(Command{Delete: &Delete{"g", g.Created, true}})
+	d.do(Command{Ended: []raft.GroupID{g.ID}})
+	c.Observe(d.State, 5*time.Second)
+
+	allHaveIt := Poll{Index: d.Index}
+	require.Empty(t, c.Decide(d.State, expiry, allHaveIt))
+	require.Equal(t, []Command{{Release: d.Index}}, c.Decide(d.State, time.Second+expiry, allHaveIt))
+}
