@@ -3,6 +3,7 @@ package typed
 import (
 	"bytes"
 	"log"
+	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,7 @@ func TestAScopeWithoutAKeyIsWarnedOf(t *testing.T) {
 	var logged bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&logged)
+	defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelInfo))
 	warnedOfKey.Store(false)
 
 	Key("ann:k1")

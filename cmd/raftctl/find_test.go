@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/logtest"
 )
 
 func TestWhichLabelsAreFollowed(t *testing.T) {
@@ -61,7 +64,9 @@ func newLabelled(t *testing.T) *labelled {
 	g := &labelled{T: t, ca: filepath.Join(t.TempDir(), "ca.crt"), changes: answers{},
 		servers: map[string]*httptest.Server{}, labels: map[string]string{}}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		s := httptest.NewTLSServer(g.handler(id))
+		s := httptest.NewUnstartedServer(g.handler(id))
+		s.Config.ErrorLog = slog.NewLogLogger(logtest.Logger(t).Handler(), slog.LevelWarn)
+		s.StartTLS()
 		t.Cleanup(s.Close)
 		g.servers[id], g.labels[id] = s, s.URL+"/"
 	}

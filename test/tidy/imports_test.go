@@ -24,6 +24,7 @@ var mayImport = map[string][]string{
 	"internal/invariant":           nil,
 	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
+	"internal/test/logtest":        nil,
 	"internal/test/slow":           nil,
 	"internal/logs":                nil, // the logger of who sets none
 	"internal/netproxy":            nil,
@@ -54,7 +55,7 @@ var mayImport = map[string][]string{
 	},
 	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
 	"transport/tcptransport":     {"raft", "transport", "internal/net/mesh"},
-	"internal/net/mesh/meshtest": {"raft", "transport"},
+	"internal/net/mesh/meshtest": {"raft", "transport", "internal/test/bubble"},
 	"cluster/internal/rpc": {
 		"raft", "transport",
 		"transport/grpctransport", "transport/tcptransport", // only in tests
@@ -223,7 +224,7 @@ var testsMayImport = []string{
 }
 
 // testTools may be imported by any test.
-var testTools = []string{"internal/test/launch", "internal/test/slow", "internal/netproxy"}
+var testTools = []string{"internal/test/launch", "internal/test/logtest", "internal/test/slow", "internal/netproxy"}
 
 // publicOnly are the directories that show what a user can do, and import only what a user may.
 var publicOnly = []string{"examples", "test/compat"}

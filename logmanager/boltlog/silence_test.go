@@ -1,0 +1,5 @@
+package boltlog
+
+import "github.com/jraft-go/jraft/internal/test/logtest"
+
+func init() { logtest.SilenceDefault() }
