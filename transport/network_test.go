@@ -324,7 +324,7 @@ func TestUnregisterWaitsForTheHandler(t *testing.T) {
 	// Once the name is free again, Unregister has nothing left to do but wait for the handler.
 	require.Eventually(t, func() bool {
 		return r.Register(Member{"c", "g", "B"}, h) == nil
-	}, 5*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	select {
 	case <-gone:
 		t.Fatal("Unregister returned while the handler was running")

@@ -1,9 +1,11 @@
 package grpctransport
 
 import (
+	"context"
 	"encoding/binary"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,7 +66,7 @@ func TestIncompleteRequestsAreClosed(t *testing.T) {
 	meshtest.Member(t, b, "c", "B")
 	for _, path := range []string{healthCheck, "/grpc.health.v1.Health/Watch", callMethod} {
 		c, id := raw(t, b.Addr(), 1<<16, path)
-		require.NoError(t, c.data(id, messageOf([]byte("a part"), 100), 0))
+		_ = c.data(id, messageOf([]byte("a part"), 100), 0) // on a busy machine, the connection may be closed already
 		c.closed(t)
 	}
 }
@@ -110,7 +112,16 @@ func TestUnreadReplies(t *testing.T) {
 // TestConnectionsThatAreNotReadAreClosed: here it is TCP that does not let anything through.
 func TestConnectionsThatAreNotReadAreClosed(t *testing.T) {
 	b := openWith(t, func(o *options) { o.shared.Times.Write = 100 * time.Millisecond })
-	meshtest.Serving(t, b, meshtest.ChunkOf(8<<20))
+	var served atomic.Int64
+	allSent, chunk := make(chan struct{}), make([]byte, 8<<20)
+	meshtest.Serving(t, b, func(context.Context, *transport.Request) ([]byte, error) {
+		served.Add(1)
+		select { // the time limit must not begin while the test still sends
+		case <-allSent:
+		case <-t.Context().Done():
+		}
+		return chunk, nil
+	})
 	c, id := raw(t, b.Addr(), 1<<30, callMethod)
 	require.NoError(t, c.frame(frameWindow, 0, 0, binary.BigEndian.AppendUint32(nil, 1<<30)))
 	for range 4 {
@@ -119,7 +130,8 @@ func TestConnectionsThatAreNotReadAreClosed(t *testing.T) {
 		id, err = c.open(callMethod, knowsCluster...)
 		require.NoError(t, err)
 	}
-	require.NoError(t, c.answered())
+	meshtest.Until(t, func() bool { return served.Load() == 4 }, "the requests are served")
+	close(allSent)
 	meshtest.Until(t, func() bool {
 		return c.frame(frameWindow, 0, 0, []byte{0, 0, 0, 1}) != nil
 	}, "the connection is closed")

@@ -37,13 +37,13 @@ const (
 )
 
 // dialHTTP2 connects and greets, without TLS where config is nil. Streams that the other side sends
-// over have a window of that many bytes. The connection has 10 s for everything.
+// over have a window of that many bytes. The connection has meshtest.Patience for everything.
 func dialHTTP2(addr string, config *tls.Config, window uint32) (*rawHTTP2, error) {
-	conn, err := net.DialTimeout("tcp", addr, 10*time.Second)
+	conn, err := net.DialTimeout("tcp", addr, meshtest.Patience)
 	if err != nil {
 		return nil, err
 	}
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second)) // fails only on a closed connection
+	_ = conn.SetDeadline(time.Now().Add(meshtest.Patience)) // fails only on a closed connection
 	if config != nil {
 		config = config.Clone()
 		config.ServerName, config.NextProtos = "127.0.0.1", []string{"h2"}

@@ -68,8 +68,7 @@ func TestUnknownKindsNeverEndAStream(t *testing.T) {
 	for range 2 {
 		require.NoError(t, stream.SendMsg(rawFrame(frame)))
 	}
-	meshtest.Until(t, func() bool { return b.Stats().Peers["later:1"].Refused == 2000 },
-		"they are counted")
-	require.Len(t, in.Messages(), 2)
+	meshtest.Until(t, func() bool { return b.Stats().Peers["later:1"].Refused == 2000 && len(in.Messages()) == 2 },
+		"the unknown messages are counted, and the known ones arrive")
 	require.Zero(t, logs.Count("refused a message"), "an upgrade is no reason for a warning")
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -38,7 +39,7 @@ const local = "127.0.0.1:0"
 
 func open(t testing.TB, addr string, opts ...Option) *Transport {
 	t.Helper()
-	tr, err := Listen(addr, opts...)
+	tr, err := Listen(addr, append([]Option{WithLogger(logtest.Logger(t))}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tr.Close()) })
 	return tr
@@ -63,7 +64,7 @@ func dialPlain(addr string) (*grpc.ClientConn, error) {
 func dialRaw(t *testing.T, addr string, md metadata.MD) grpc.ClientStream {
 	cc, err := dialPlain(addr)
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(t.Context(), md), 10*time.Second)
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(t.Context(), md), meshtest.Patience)
 	t.Cleanup(func() { cancel(); _ = cc.Close() })
 	stream, err := cc.NewStream(ctx, &streamDesc, streamMethod, grpc.ForceCodecV2(rawCodec{}))
 	require.NoError(t, err)

@@ -31,7 +31,8 @@ func TestKilledProcess(t *testing.T) {
 				}
 			}
 		}
-		b := via.open(t, local)
+		// No time limit can be what reports the break.
+		b := via.openWith(t, func(o *mesh.Options) { o.Times.Orphan = time.Hour })
 		h := &meshtest.Breaks{From: make(chan raft.PeerID, 10)}
 		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, h))
 		other := launch.Start(t, "the sender", launch.Rerun(t, toBeKilled+"="+b.Addr()))
@@ -40,11 +41,9 @@ func TestKilledProcess(t *testing.T) {
 			return len(h.Messages()) > 0
 		}, "the other process sends")
 		require.Empty(t, h.From)
-		start := time.Now()
 		other.Kill()
+		meshtest.Until(t, func() bool { return len(h.From) > 0 }, "the break is reported")
 		require.Equal(t, raft.PeerID("A"), <-h.From)
-		t.Logf("notified after %v", time.Since(start))
-		require.Less(t, time.Since(start), time.Second)
 	})
 }
 

@@ -64,7 +64,7 @@ func TestControlDoesNotWaitBehindCalls(t *testing.T) {
 }
 
 func TestCallIsBounded(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a := via.open(t, local, mesh.WithCluster("c"), mesh.WithMaxMessageBytes(1<<20))
 		b := via.open(t, local, mesh.WithMaxMessageBytes(2<<20))
 		meshtest.Serving(t, b, meshtest.ChunkOf(1<<20))
@@ -85,11 +85,13 @@ func TestCallIsBounded(t *testing.T) {
 
 func TestCallToADeadPeerFailsFast(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		var off atomic.Bool
 		dial := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			c, err := d.DialContext(ctx, "tcp", addr)
+			if addr == "silent:1" {
+				return blackHole(ctx, addr)
+			}
+			c, err := via.dial(ctx, addr)
 			return frozen{c, &off}, err
 		})
 		shorter := func(o *mesh.Options) {
@@ -113,7 +115,7 @@ func TestCallToADeadPeerFailsFast(t *testing.T) {
 		_, err = meshtest.Fetch(a, b.Addr())
 		require.ErrorIs(t, err, transport.ErrUnreachable)
 		require.ErrorIs(t, err, mesh.ErrSilent, "the control stream noticed")
-		_, err = meshtest.Fetch(a, blackHole(t))
+		_, err = meshtest.Fetch(a, "silent:1")
 		require.ErrorIs(t, err, transport.ErrUnreachable, "no handshake in the time allowed")
 		require.Less(t, time.Since(start), 5*time.Second)
 
@@ -156,7 +158,7 @@ func TestCallSaysWhetherItsConnectionBroke(t *testing.T) {
 }
 
 func TestCallConnectionsAreClosedWhenIdle(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a := via.openWith(t, func(o *mesh.Options) { o.Times.Idle = 20 * time.Millisecond },
 			mesh.WithCluster("c"))
 		b := via.open(t, local)
@@ -170,7 +172,7 @@ func TestCallConnectionsAreClosedWhenIdle(t *testing.T) {
 }
 
 func TestCallChecksCertificates(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		meshtest.Serving(t, b, func(_ context.Context, r *transport.Request) ([]byte, error) {
 			return []byte(r.From), nil
@@ -206,32 +208,32 @@ func TestCallChecksCertificates(t *testing.T) {
 
 func TestARestartedPeerIsReachedAtOnce(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
-		never := func(o *mesh.Options) {
-			o.Times.BackoffMin, o.Times.BackoffMax = time.Hour,
-				time.Hour
-		}
-		for name, wake := range map[string]func(t *testing.T, a, b *Transport, addr string){
-			"it opens a stream": func(_ *testing.T, a, b *Transport, _ string) {
-				answer := meshtest.Heartbeat(1)
-				answer[0].From, answer[0].To = "B", "A"
-				b.Send(a.Addr(), answer)
-			},
-			"it calls": func(t *testing.T, a, b *Transport, _ string) {
-				r := meshtest.RequestTo("s")
-				r.From, r.To = "B", "A"
-				_, err := b.Call(t.Context(), a.Addr(), r)
-				require.ErrorIs(t, err, transport.ErrNoMember)
-			},
-			"a member is registered here": func(t *testing.T, a, _ *Transport, _ string) {
-				m := transport.Member{Cluster: "c", Group: "h", ID: "A"}
-				require.NoError(t, a.Register(m, &meshtest.Inbox{}))
-			},
-			"a member is unregistered here": func(_ *testing.T, a, _ *Transport, _ string) {
-				a.Unregister("g")
-			},
-		} {
-			t.Run(name, func(t *testing.T) {
+	never := func(o *mesh.Options) {
+		o.Times.BackoffMin, o.Times.BackoffMax = time.Hour,
+			time.Hour
+	}
+	for name, wake := range map[string]func(t *testing.T, a, b *Transport, addr string){
+		"it opens a stream": func(_ *testing.T, a, b *Transport, _ string) {
+			answer := meshtest.Heartbeat(1)
+			answer[0].From, answer[0].To = "B", "A"
+			b.Send(a.Addr(), answer)
+		},
+		"it calls": func(t *testing.T, a, b *Transport, _ string) {
+			r := meshtest.RequestTo("s")
+			r.From, r.To = "B", "A"
+			_, err := b.Call(t.Context(), a.Addr(), r)
+			require.ErrorIs(t, err, transport.ErrNoMember)
+		},
+		"a member is registered here": func(t *testing.T, a, _ *Transport, _ string) {
+			m := transport.Member{Cluster: "c", Group: "h", ID: "A"}
+			require.NoError(t, a.Register(m, &meshtest.Inbox{}))
+		},
+		"a member is unregistered here": func(_ *testing.T, a, _ *Transport, _ string) {
+			a.Unregister("g")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMemory(t, func(t *testing.T, via carrier) {
 				a, b := via.openWith(t, never, mesh.WithCluster("c")), via.open(t, local)
 				addr := b.Addr()
 				meshtest.Member(t, a, "c", "A")
@@ -255,8 +257,8 @@ func TestARestartedPeerIsReachedAtOnce(t *testing.T) {
 					_, err := meshtest.Fetch(a, addr)
 					return err == nil && len(in.Messages()) > 0
 				}, "messages and fetches pass again")
-				t.Logf("after %v", time.Since(start))
+				require.Less(t, time.Since(start), time.Second)
 			})
-		}
-	})
+		})
+	}
 }

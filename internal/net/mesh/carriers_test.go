@@ -1,7 +1,9 @@
 package mesh_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"reflect"
 	"testing"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -52,13 +55,18 @@ func (t *Transport) Stats() mesh.Stats { return t.mesh.Stats() }
 type carrier struct {
 	name, preface string
 	listen        func(addr string, opts ...mesh.Option) (*Transport, error)
+	dial          func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 var (
-	overGRPC = carrier{"grpc", mesh.HTTP2Preface, adapt(grpctransport.Listen)}
-	overTCP  = carrier{"tcp", mesh.TCPPreface, adapt(tcptransport.Listen)}
+	overGRPC = carrier{"grpc", mesh.HTTP2Preface, adapt(grpctransport.Listen), dialSocket}
+	overTCP  = carrier{"tcp", mesh.TCPPreface, adapt(tcptransport.Listen), dialSocket}
 	carriers = []carrier{overGRPC, overTCP}
 )
+
+func dialSocket(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
 
 // adapt lets a public Listen take the options of package mesh, such as shorter time limits.
 func adapt[T public, O ~func(P), P any](listen func(string, ...O) (T, error),
@@ -82,7 +90,7 @@ func unexported[T any](pointer any, name string) *T {
 	return reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*T)
 }
 
-// onBoth runs a test on each carrier, side by side.
+// onBoth runs a test on each carrier, side by side. Prefer inMemory unless the test needs real sockets.
 func onBoth(t *testing.T, test func(t *testing.T, via carrier)) {
 	for _, via := range carriers {
 		t.Run(via.name, func(t *testing.T) {
@@ -94,7 +102,7 @@ func onBoth(t *testing.T, test func(t *testing.T, via carrier)) {
 
 func (via carrier) open(t testing.TB, addr string, opts ...mesh.Option) *Transport {
 	t.Helper()
-	tr, err := via.listen(addr, opts...)
+	tr, err := via.listen(addr, append([]mesh.Option{mesh.WithLogger(logtest.Logger(t))}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tr.Close()) })
 	return tr
@@ -135,7 +143,7 @@ func TestMismatchesAreNamedOnBothSides(t *testing.T) {
 			require.EventuallyWithT(t, func(t *assert.CollectT) {
 				require.ErrorContains(t, a.PeerError(b.Addr()), c.fromSays)
 				require.Equal(t, 1, logs.Count(c.toSays))
-			}, 10*time.Second, time.Millisecond)
+			}, meshtest.Patience, time.Millisecond)
 		})
 	}
 }

@@ -59,7 +59,7 @@ func pemOf(kind string, der []byte) string {
 
 // The files change from one authority to another, and nothing is restarted.
 func TestFilesAreReadForEachConnection(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		before, after := meshtest.NewAuthority(t), meshtest.NewAuthority(t)
 		ofA, ofB := newFiles(t), newFiles(t)
 		write := func(signer *tls.Certificate, roots ...*tls.Certificate) {
@@ -90,7 +90,7 @@ func TestFilesAreReadForEachConnection(t *testing.T) {
 }
 
 func TestUnusableFiles(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		ca := meshtest.NewAuthority(t)
 		ofA := newFiles(t)
 		_, err := via.listen(local, ofA.option())
@@ -121,7 +121,7 @@ func TestUnusableFiles(t *testing.T) {
 }
 
 func TestExpiringCertificateIsReported(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		ca := meshtest.NewAuthority(t)
 		own := newFiles(t)
 		write := func(left time.Duration) {
@@ -145,7 +145,7 @@ func TestExpiringCertificateIsReported(t *testing.T) {
 }
 
 func TestARenewalIsNoticedBeforeTheNextRoutineLook(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		ca, own := meshtest.NewAuthority(t), newFiles(t)
 		own.write(t, meshtest.Issue(t, &ca, time.Now().Add(-time.Minute), "raft://c/A"), &ca)
 		a := via.openWith(t, func(o *mesh.Options) {

@@ -31,12 +31,11 @@ func cameRound(in *meshtest.Inbox, round uint64) bool {
 // TestLongStreamsEndWithTheCertificate, whichever side's it is, and so do fetches.
 func TestLongStreamsEndWithTheCertificate(t *testing.T) {
 	long(t)
-	onBoth(t, func(t *testing.T, via carrier) {
-		ca, err := meshtest.Authority()
-		require.NoError(t, err)
-		for _, expires := range []raft.PeerID{"A", "B"} {
-			t.Run(string(expires), func(t *testing.T) {
-				t.Parallel()
+	ca, err := meshtest.Authority()
+	require.NoError(t, err)
+	for _, expires := range []raft.PeerID{"A", "B"} {
+		t.Run(string(expires), func(t *testing.T) {
+			inMemory(t, func(t *testing.T, via carrier) {
 				ends := time.Now().Add(2 * time.Second).Truncate(time.Second)
 				own := func(id raft.PeerID) mesh.Option {
 					if id != expires {
@@ -62,15 +61,15 @@ func TestLongStreamsEndWithTheCertificate(t *testing.T) {
 				}, "nor is a new one let in")
 				require.False(t, cameRound(in, 99))
 			})
-		}
-	})
+		})
+	}
 }
 
 // TestLongCertificatesRotate has both sides present a new certificate of two seconds each time, and
 // nobody notices.
 func TestLongCertificatesRotate(t *testing.T) {
 	long(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		ca, err := meshtest.Authority()
 		require.NoError(t, err)
 		var issued atomic.Int64
@@ -97,6 +96,7 @@ func TestLongCertificatesRotate(t *testing.T) {
 		meshtest.Arrives(t, a, b.Addr(), &h.Inbox)
 		round := uint64(1)
 		for start := time.Now(); time.Since(start) < 4*time.Second; round++ {
+			time.Sleep(10 * time.Millisecond)
 			a.Send(b.Addr(), meshtest.Heartbeat(round))
 			meshtest.Until(t, func() bool { return cameRound(&h.Inbox, round) }, "each heartbeat arrives")
 			_, err := meshtest.Fetch(a, b.Addr())
@@ -113,7 +113,7 @@ func TestLongCertificatesRotate(t *testing.T) {
 // TestRootsChange goes from one authority to another without a restart.
 func TestRootsChange(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		before, after := meshtest.NewAuthority(t), meshtest.NewAuthority(t)
 		var step atomic.Int32
 		own := func(id string) mesh.Option {
@@ -152,7 +152,7 @@ func TestRootsChange(t *testing.T) {
 }
 
 func TestNoConfigurationIsAnError(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithCluster("c"), mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		for _, cause := range []error{mesh.ErrNoConfig, errors.New("the secret store is away")} {
 			a := via.open(t, local, mesh.WithCluster("c"),
@@ -192,7 +192,7 @@ func spiffe(t *testing.T, id string) []mesh.Option {
 }
 
 func TestWithIdentity(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		const prefix = "spiffe://example.org/raft/c/"
 		names := mesh.WithIdentity(func(s tls.ConnectionState) ([]raft.PeerID, error) {
 			id, ok := strings.CutPrefix(s.PeerCertificates[0].URIs[0].String(), prefix)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyAJoinRequestIsForAnybody(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		meshtest.Serving(t, b, func(_ context.Context, r *transport.Request) ([]byte, error) {
 			return []byte(r.From), nil

@@ -29,7 +29,8 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 		} {
 			meshtest.Says(t, b.Addr(), greeting)
 		}
-		meshtest.Until(t, func() bool { return b.Stats().BadConnections == 3 }, "they are counted")
+		meshtest.Until(t, func() bool { return b.Stats().BadConnections == 3 && logs.Count("bad connection") > 0 },
+			"they are counted and logged")
 		require.Equal(t, 1, logs.Count("bad connection"))
 		require.Equal(t, 1, logs.Count(`GET / HTTP/1.1`), "it tells what came")
 		require.Equal(t, 1, logs.Count("level=WARN"))
@@ -82,7 +83,7 @@ func TestProbesAreNotBadConnections(t *testing.T) {
 }
 
 func TestConnectionsThatFailTLSAreLogged(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		bare := meshtest.TLS(t, "c", "A")
 		bare.Client.Certificates = nil
 		wary := meshtest.TLS(t, "c", "A") // does not believe b's certificate
@@ -112,7 +113,7 @@ func TestConnectionsThatFailTLSAreLogged(t *testing.T) {
 }
 
 func TestUnknownClientsDoNotKeepMembersOut(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		var logs meshtest.Log
 		b := via.open(t, local, mesh.WithMaxConnections(10), mesh.WithLogger(logs.Logger()))
 		in := meshtest.Member(t, b, "c", "B")
@@ -120,12 +121,11 @@ func TestUnknownClientsDoNotKeepMembersOut(t *testing.T) {
 		meshtest.Arrives(t, a, b.Addr(), in)
 		var held []net.Conn
 		for i := range 50 {
-			c, err := net.Dial("tcp", b.Addr())
+			c, err := via.dial(t.Context(), b.Addr())
 			require.NoError(t, err)
 			if i%2 == 0 {
-				_, err = io.WriteString(c, via.preface)
+				_, _ = io.WriteString(c, via.preface) // fails if the connection has been closed already
 			}
-			require.NoError(t, err)
 			held = append(held, c)
 		}
 		meshtest.Arrives(t, via.open(t, local, mesh.WithCluster("c")), b.Addr(), in)

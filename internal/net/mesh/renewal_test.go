@@ -34,7 +34,7 @@ func presents(t *testing.T, o *mesh.Options, c *certstest.Cert) bool {
 }
 
 func TestBadRenewalLeavesTheGoodCertificate(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		root, past := certstest.Authority(t, nil, year), time.Now().Add(-time.Minute)
 		good, own := certstest.Member(t, root, "B"), newFiles(t)
 		own.save(t, root, good)
@@ -90,7 +90,7 @@ func TestRenewalIsUsedOnceItIsValid(t *testing.T) {
 }
 
 func TestWrongCertificateAtTheStartIsReported(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		root, own := certstest.Authority(t, nil, year), newFiles(t)
 		named := func(name string) *certstest.Cert {
 			return certstest.Member(t, root, "", func(c *x509.Certificate) { c.Subject.CommonName = name })
@@ -112,7 +112,7 @@ func TestWrongCertificateAtTheStartIsReported(t *testing.T) {
 }
 
 func TestAuthorityThatExpiresFirstIsReported(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		root, own := certstest.Authority(t, nil, year), newFiles(t)
 		issuer := certstest.Authority(t, root, time.Hour)
 		own.save(t, root, certstest.Member(t, issuer, "A"), issuer)
@@ -124,7 +124,7 @@ func TestAuthorityThatExpiresFirstIsReported(t *testing.T) {
 }
 
 func TestUnreadableBlockStopsOnlyWhoNeedsIt(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		root, other := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
 		cutOff, own := other.PEM[:200]+"\n", newFiles(t)
 		issue := func(by *certstest.Cert, bundle string) *certstest.Cert {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -40,10 +41,10 @@ func TestAPeerIsReachedWhereItConnectsFrom(t *testing.T) {
 
 			a.KeepConnected("g", []raft.Peer{{ID: "B", Addr: name}})
 			require.Eventually(t, func() bool { return a.PeerError(name) != nil },
-				10*time.Second, time.Millisecond)
+				meshtest.Patience, time.Millisecond)
 			b.KeepConnected("g", []raft.Peer{{ID: "A", Addr: a.Addr()}})
 			require.Eventually(t, func() bool { return b.mesh.Connections() > 0 },
-				10*time.Second, time.Millisecond)
+				meshtest.Patience, time.Millisecond)
 		}
 	})
 }
@@ -60,6 +61,6 @@ func TestAnotherProcessAtThatAddressIsNotTakenForThePeer(t *testing.T) {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			require.True(t, a.mesh.DistrustsSource(name))
 			require.ErrorContains(t, a.PeerError(name), "no such host")
-		}, 10*time.Second, time.Millisecond)
+		}, meshtest.Patience, time.Millisecond)
 	})
 }

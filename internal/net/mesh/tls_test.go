@@ -12,7 +12,7 @@ import (
 )
 
 func TestCertificateNamesThePeer(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		in := meshtest.Member(t, b, "c", "B")
 		a := via.open(t, local, mesh.WithCluster("c"),
@@ -41,7 +41,7 @@ func TestCertificateNamesThePeer(t *testing.T) {
 }
 
 func TestCertificateNamesAnAddress(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		m := meshtest.Heartbeat(1)
 		m[0].From, m[0].To = "host:4002", "[::1]:4002"
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", m[0].To).Both()))
@@ -56,7 +56,7 @@ func TestCertificateNamesAnAddress(t *testing.T) {
 }
 
 func TestWrongCertificatesAreRefused(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		in := meshtest.Member(t, b, "c", "B")
 		fails := func(a *Transport) error {

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -43,7 +43,7 @@ func TestKeepsTheContract(t *testing.T) {
 
 func TestLongReconnectsSoonAfterThePeerIsBack(t *testing.T) {
 	long(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		meshtest.Arrives(t, a, b.Addr(), meshtest.Member(t, b, "c", "B"))
 		for range 3 {
@@ -71,7 +71,7 @@ func TestLongReconnectsSoonAfterThePeerIsBack(t *testing.T) {
 
 func TestAnotherClusterIsRefused(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		var dialing, listening meshtest.Log
 		a, b := via.open(t, local, mesh.WithCluster("c"), mesh.WithLogger(dialing.Logger())),
 			via.open(t, local, mesh.WithLogger(listening.Logger()))
@@ -95,7 +95,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestTooLargeIsDroppedAndLoggedOnce(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		var logs meshtest.Log
 		a := via.open(t, local, mesh.WithCluster("c"), mesh.WithMaxMessageBytes(1<<20),
 			mesh.WithQueueBytes(64<<20),
@@ -117,7 +117,7 @@ func TestTooLargeIsDroppedAndLoggedOnce(t *testing.T) {
 }
 
 func TestFourMiBCommandsPassByDefault(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		in := meshtest.Member(t, b, "c", "B")
 		a.Send(b.Addr(), meshtest.Bulk(4<<20))
@@ -146,7 +146,7 @@ func (h *slowHandler) Receive(msgs []raft.Message) {
 }
 
 func TestControlDoesNotWaitBehindBulk(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		h := &slowHandler{rounds: make(chan uint64, 1), resume: make(chan struct{})}
 		defer close(h.resume)
@@ -166,52 +166,25 @@ func TestControlDoesNotWaitBehindBulk(t *testing.T) {
 	})
 }
 
-// blackHole accepts connections and never reads.
-func blackHole(t *testing.T) string {
-	l, err := net.Listen("tcp", local)
-	require.NoError(t, err)
-	var conns []net.Conn
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			conns = append(conns, c)
-		}
-	})
-	t.Cleanup(func() {
-		_ = l.Close()
-		wg.Wait()
-		for _, c := range conns {
-			_ = c.Close()
-		}
-	})
-	return l.Addr().String()
+// blackHole returns a connection whose other end never reads or writes.
+func blackHole(context.Context, string) (net.Conn, error) {
+	c, _ := net.Pipe()
+	return c, nil
 }
 
 func TestSendNeverBlocks(t *testing.T) {
-	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
-		a := via.openWith(t, func(o *mesh.Options) { o.Times.Connect = 200 * time.Millisecond },
-			mesh.WithCluster("c"))
-		addr := blackHole(t)
-		batch := meshtest.Bulk(1 << 20)
-		var took []time.Duration
+	inMemory(t, func(t *testing.T, via carrier) {
+		const addr = "silent:1"
+		a := via.open(t, local, mesh.WithCluster("c"), mesh.WithDialer(blackHole))
+		batch, start := meshtest.Bulk(1<<20), time.Now()
 		for range 3000 {
-			start := time.Now()
 			a.Send(addr, batch)
 			a.Send(addr, meshtest.Heartbeat(1))
-			took = append(took, time.Since(start))
 		}
-		slices.Sort(took)
-		t.Logf("slowest of 3000 sends: %v", took[2999])
-		require.Less(t, took[2900], 10*time.Millisecond)
+		require.Zero(t, time.Since(start))
 		require.Positive(t, a.Stats().Peers[addr].Dropped)
-		meshtest.Until(t, func() bool { return a.Stats().Peers[addr].LastError != nil },
-			"the attempt is given up")
-		start := time.Now()
+		meshtest.Until(t, func() bool { return a.Stats().Peers[addr].LastError != nil }, "the attempt is given up")
+		start = time.Now()
 		require.NoError(t, a.Close())
 		require.Less(t, time.Since(start), 2*time.Second)
 	})
@@ -233,14 +206,13 @@ func (c frozen) Write(b []byte) (int, error) {
 
 func TestHalfOpenConnectionsAreClosed(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		var off atomic.Bool
 		shorter := func(o *mesh.Options) {
 			o.Times.Ping, o.Times.Silence = 20*time.Millisecond, 200*time.Millisecond
 		}
 		dial := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			c, err := d.DialContext(ctx, "tcp", addr)
+			c, err := via.dial(ctx, addr)
 			return frozen{c, &off}, err
 		})
 		a := via.openWith(t, shorter, mesh.WithCluster("c"), dial)
@@ -274,7 +246,7 @@ func TestHalfOpenConnectionsAreClosed(t *testing.T) {
 
 func TestIdleStreamsAreClosed(t *testing.T) {
 	slow.Test(t)
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a := via.openWith(t, func(o *mesh.Options) {
 			o.Times.Ping, o.Times.Idle = 10*time.Millisecond, 50*time.Millisecond
 		}, mesh.WithCluster("c"))
@@ -296,16 +268,15 @@ func TestIdleStreamsAreClosed(t *testing.T) {
 }
 
 func TestBrokenStreamsAreReportedAtOnce(t *testing.T) {
-	onBoth(t, func(t *testing.T, via carrier) {
+	inMemory(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		h := &meshtest.Breaks{From: make(chan raft.PeerID, 10)}
 		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, h))
 		meshtest.Arrives(t, a, b.Addr(), &h.Inbox)
-		start := time.Now()
 		require.NoError(t, a.Close())
+		synctest.Wait()
+		require.NotEmpty(t, h.From)
 		require.Equal(t, raft.PeerID("A"), <-h.From)
-		t.Logf("notified after %v", time.Since(start))
-		require.Less(t, time.Since(start), time.Second)
 	})
 }
 

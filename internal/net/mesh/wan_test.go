@@ -85,7 +85,7 @@ func (w *wan) open(id raft.PeerID, opts ...mesh.Option) *Transport {
 		}), nil
 	}
 	return w.via.open(w.t, "", append([]mesh.Option{mesh.WithListener(l), mesh.WithCluster("c"),
-		mesh.WithLogger(nil), mesh.WithDialer(dial), mesh.WithTLS(w.tls(id).Both())},
+		mesh.WithDialer(dial), mesh.WithTLS(w.tls(id).Both())},
 		opts...)...)
 }
 

@@ -10,11 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -80,10 +82,17 @@ func Bulk(bytes int) []raft.Message {
 	return []raft.Message{MessageTo("g", &message.AppendEntries{Entries: []raft.Entry{e}})}
 }
 
-// Until waits until f returns true.
+// Patience bounds every wait. It is no measure of speed: only a test that fails uses it up.
+const Patience = time.Minute
+
+// Until waits until f returns true. In virtual time it then lets all goroutines come to rest, so that the test can read
+// the counters and logs that belong to the same event. In real time, f must contain all that the test asserts.
 func Until(t testing.TB, f func() bool, what string) {
 	t.Helper()
-	require.Eventually(t, f, 10*time.Second, time.Millisecond, what)
+	require.Eventually(t, f, Patience, time.Millisecond, what)
+	if bubble.Inside() {
+		synctest.Wait()
+	}
 }
 
 var arrivals atomic.Uint64

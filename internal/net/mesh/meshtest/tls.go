@@ -19,10 +19,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Authority returns the CA that all tests in this process share.
+// Authority returns the CA that all tests in this process share. It is valid both in real and in virtual time.
 var Authority = sync.OnceValues(func() (tls.Certificate, error) {
-	return certificate(nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageCertSign})
+	return certificate(nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		NotBefore: time.Unix(0, 0), NotAfter: time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC)})
 })
 
 func certificate(parent *tls.Certificate, c *x509.Certificate) (tls.Certificate, error) {
@@ -31,7 +31,9 @@ func certificate(parent *tls.Certificate, c *x509.Certificate) (tls.Certificate,
 		return tls.Certificate{}, err
 	}
 	c.SerialNumber, c.Subject = big.NewInt(time.Now().UnixNano()), pkix.Name{CommonName: "test"}
-	c.NotBefore = time.Now().Add(-time.Hour)
+	if c.NotBefore.IsZero() {
+		c.NotBefore = time.Now().Add(-time.Hour)
+	}
 	if c.NotAfter.IsZero() {
 		c.NotAfter = time.Now().Add(time.Hour)
 	}
