@@ -47,9 +47,17 @@ func ids(list []raft.Peer) (out []raft.PeerID) {
 	return out
 }
 
-// changed makes a change that must succeed, and returns the new configuration.
-func (c *cluster) changed(n *node.Node, ch ...node.Change) raft.Configuration {
+// changed makes a change that must succeed, and returns the new configuration. In real time, it repeats a change that
+// has failed, because an election may have caused that.
+func (c *cluster) changed(n *node.Node, ch ...node.Change) (conf raft.Configuration) {
 	c.t.Helper()
+	if !bubble.Inside() {
+		c.insist(func(ctx context.Context) (err error) {
+			conf, err = n.ChangePeers(ctx, ch...)
+			return err
+		})
+		return conf
+	}
 	conf, err := n.ChangePeers(within(c.t, 20*time.Second), ch...)
 	require.NoError(c.t, err)
 	return conf

@@ -10,7 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -25,6 +24,8 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -176,6 +177,7 @@ func calm(o *node.Options) { o.ElectionTimeout = 8 * electionTimeout }
 // cluster is a group of members in this process.
 type cluster struct {
 	t       *testing.T
+	log     *slog.Logger
 	net     *transport.Network
 	peers   []raft.Peer
 	dirs    map[raft.PeerID]string
@@ -199,7 +201,7 @@ func newCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 func newRealTimeCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 	t.Helper()
 	c := &cluster{
-		t: t, net: transport.NewNetwork(1), change: change, dirs: map[raft.PeerID]string{},
+		t: t, log: logtest.Logger(t), net: transport.NewNetwork(1), change: change, dirs: map[raft.PeerID]string{},
 		nodes: map[raft.PeerID]*node.Node{}, machine: map[raft.PeerID]*journal{},
 		transports: map[raft.PeerID]transport.Transport{},
 	}
@@ -219,10 +221,7 @@ func (c *cluster) options(id raft.PeerID) node.Options {
 	o := node.Options{
 		ID: id, Cluster: "test", Dir: c.dirs[id], Peers: c.peers, StateMachine: &journal{},
 		Transport:       c.net.Transport(string(id) + ":1"),
-		ElectionTimeout: electionTimeout,
-	}
-	if os.Getenv("JRAFT_TEST_LOG") != "" {
-		o.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
+		ElectionTimeout: electionTimeout, Logger: c.log,
 	}
 	if c.change != nil {
 		c.change(&o)
@@ -255,7 +254,7 @@ func (c *cluster) stopAll() {
 		_ = n.Stop(ended) // without handing leadership over
 	}
 	for _, n := range c.nodes {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), patient(10*time.Second))
 		if err := n.Stop(ctx); err != nil {
 			c.t.Error(err)
 		}
@@ -312,7 +311,13 @@ func (c *cluster) follower() (found *node.Node) {
 
 func (c *cluster) eventually(ok func() bool) {
 	c.t.Helper()
-	require.Eventually(c.t, ok, 15*time.Second, 2*time.Millisecond)
+	require.Eventually(c.t, ok, patient(15*time.Second), 2*time.Millisecond)
+}
+
+// insist repeats a request until it succeeds. Tests in real time need that, because an election may fail any request.
+func (c *cluster) insist(request func(context.Context) error) {
+	c.t.Helper()
+	launch.Await(c.t, "a request succeeds", func() error { return request(within(c.t, 10*time.Second)) })
 }
 
 // converge waits until all running members have applied what the leader has. It checks that they
@@ -331,8 +336,17 @@ func (c *cluster) converge() []string {
 	return want
 }
 
+// patient extends a limit of ten seconds or more in real time. Such a limit only ends a test that hangs, and a busy
+// machine must not reach it.
+func patient(limit time.Duration) time.Duration {
+	if limit < 10*time.Second || bubble.Inside() {
+		return limit
+	}
+	return max(limit, launch.Patience)
+}
+
 func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
+	ctx, cancel := context.WithTimeout(context.Background(), patient(d))
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -40,10 +42,10 @@ func TestOldStream(t *testing.T) {
 			// entries that it has.
 			replay(t, tr, filepath.Join(dir, "bulk"))
 			require.Eventually(t, func() bool { return n.Status().Durable >= streamedTo },
-				10*time.Second, time.Millisecond, "the entries arrive")
+				launch.Patience, time.Millisecond, "the entries arrive")
 			replay(t, tr, filepath.Join(dir, "control"))
 			require.Eventually(t, func() bool { return len(m.all()) == streamed },
-				10*time.Second, time.Millisecond, "the commands are applied")
+				launch.Patience, time.Millisecond, "the commands are applied")
 			for i, got := range m.all() {
 				require.Equal(t, streamCommand(i), got)
 			}
@@ -68,12 +70,13 @@ func streamCommand(i int) string { return fmt.Sprintf("command %d", i) }
 func startOnStream(t *testing.T, id raft.PeerID,
 	dial func(context.Context, string) (net.Conn, error),
 ) (*node.Node, *journal, *grpctransport.Transport) {
-	tr, err := grpctransport.Listen("127.0.0.1:0", grpctransport.WithDialer(dial))
+	tr, err := grpctransport.Listen("127.0.0.1:0", grpctransport.WithDialer(dial),
+		grpctransport.WithLogger(logtest.Logger(t)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tr.Close()) })
 	m := &journal{}
 	n, err := node.Start(node.Options{
-		ID: id, Cluster: "golden", Dir: t.TempDir(), StateMachine: m, Transport: tr,
+		ID: id, Cluster: "golden", Dir: t.TempDir(), StateMachine: m, Transport: tr, Logger: logtest.Logger(t),
 		Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"},
 			{ID: "n2", Addr: "n2:1", Priority: raft.NeverLeader}},
 	})

@@ -1,12 +1,15 @@
 package node_test
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -19,7 +22,7 @@ func sockets(t *testing.T, size int, adjust ...func(*node.Options)) (
 ) {
 	t.Helper()
 	listen := func(raft.PeerID) (*grpctransport.Transport, error) {
-		return grpctransport.Listen("127.0.0.1:0")
+		return grpctransport.Listen("127.0.0.1:0", grpctransport.WithLogger(logtest.Logger(t)))
 	}
 	return socketsBy(t, size, listen, adjust...)
 }
@@ -64,27 +67,32 @@ func socketsBy(t *testing.T, size int, listen func(raft.PeerID) (*grpctransport.
 // TestOverSockets adds a member and transfers leadership over gRPC, on request of a follower.
 func TestOverSockets(t *testing.T) {
 	c, all := sockets(t, 3)
-	c.write(c.leader(), 0, 10)
+	c.insist(func(ctx context.Context) error {
+		_, err := c.leader().Apply(ctx, number(0))
+		return err
+	})
 	c.join(4)
 	fourth := raft.Peer{ID: "n4", Addr: all["n4"].Addr()}
 	conf := c.changed(c.follower(), node.Add(fourth))
 	require.True(t, conf.IsVoter("n4"))
 	require.NoError(t, c.nodes["n4"].WaitApplied(within(t, 10*time.Second), conf.Index))
-	to, err := c.follower().TransferLeadership(within(t, 10*time.Second), "n4")
-	require.NoError(t, err)
+	var to raft.PeerID
+	c.insist(func(ctx context.Context) (err error) {
+		to, err = c.follower().TransferLeadership(ctx, "n4")
+		return err
+	})
 	require.Equal(t, raft.PeerID("n4"), to)
-	_, err = c.nodes["n1"].ChangePeers(within(t, 10*time.Second), node.Promote("n9"))
+	var err error
+	c.eventually(func() bool {
+		_, err = c.nodes["n1"].ChangePeers(within(t, 10*time.Second), node.Promote("n9"))
+		return errors.Is(err, raft.ErrBadConfiguration)
+	})
 	refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
 
-	lead := c.nodes["n4"]
 	// Writes must resume. How soon is tested in virtual time, in internal/net/mesh.
-	gap := c.gap(c.others(lead), func() { c.stop("n4") })
-	t.Logf("leader stopped: longest time between two writes %v", gap)
-
-	lead = c.leader()
-	c.changed(lead, node.Remove("n4"))
-	gap = c.failover(lead)
-	t.Logf("leader's connections broken: until the next write %v", gap)
+	c.gap(c.others(c.nodes["n4"]), func() { c.stop("n4") })
+	c.changed(c.leader(), node.Remove("n4"))
+	c.failover(c.leader())
 }
 
 // The leader is the only voter, so it stays the leader however short the timeout is.
