@@ -10,16 +10,18 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -75,6 +77,15 @@ func newGroupWith(t *testing.T, change func(*node.Options), ids ...raft.PeerID) 
 	return g
 }
 
+// withoutElections is for a group that begins with one voter, and whose leader must change only on request. Its
+// timeouts are longer than any pause of a busy machine.
+func withoutElections(o *node.Options) {
+	o.ElectionTimeout, o.SuspicionTimeout, o.HeartbeatInterval = time.Minute, time.Minute, 30*time.Millisecond
+	if len(o.Peers) > 0 {
+		o.Bootstrap = node.BootstrapIfEmpty // the default would first wait for an election timeout
+	}
+}
+
 func (g *group) dir(id raft.PeerID) string { return filepath.Join(g.top, string(id)) }
 
 func (g *group) start(id raft.PeerID, first ...raft.Peer) {
@@ -83,6 +94,7 @@ func (g *group) start(id raft.PeerID, first ...raft.Peer) {
 	o := node.Options{
 		ID: id, Dir: g.dir(id), Peers: first, StateMachine: state,
 		Transport: g.network.Transport(peerOf(id).Addr), ElectionTimeout: 300 * time.Millisecond,
+		Logger: logtest.Logger(g),
 	}
 	if g.change != nil {
 		g.change(&o)
@@ -102,13 +114,17 @@ func (g *group) stop(id raft.PeerID) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = g.nodes[id].Stop(ctx) // a member without a quorum can't hand over
+	// On a busy machine the member may still be writing to its directory.
+	ctx, cancel = context.WithTimeout(context.Background(), launch.Patience)
+	defer cancel()
+	_ = g.nodes[id].Stop(ctx)
 }
 
 func (g *group) apply(id raft.PeerID, commands ...string) {
 	g.Helper()
 	g.state(id) // a command that is forwarded to a stopped leader has an unknown outcome
 	for _, c := range commands {
-		ctx, cancel := context.WithTimeout(g.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(g.Context(), launch.Patience)
 		_, err := g.nodes[id].Apply(ctx, []byte(c))
 		cancel()
 		require.NoError(g, err)
@@ -118,7 +134,7 @@ func (g *group) apply(id raft.PeerID, commands ...string) {
 // state returns what the group has applied, as the member sees it.
 func (g *group) state(id raft.PeerID) string {
 	g.Helper()
-	ctx, cancel := context.WithTimeout(g.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(g.Context(), launch.Patience)
 	defer cancel()
 	s, err := node.Query(ctx, g.nodes[id], func() (string, error) {
 		return g.states[id].String(), nil
@@ -154,7 +170,7 @@ func TestWrongUsage(t *testing.T) {
 }
 
 func TestOperateRunningMembers(t *testing.T) {
-	g := newGroup(t, "n1")
+	g := newGroupWith(t, withoutElections, "n1")
 	g.apply("n1", "a")
 	// The first address does not answer, and the next one does.
 	t.Setenv(addrVariable, "127.0.0.1:1,"+strings.TrimPrefix(g.urls["n1"], "http://"))
@@ -166,14 +182,14 @@ func TestOperateRunningMembers(t *testing.T) {
 	require.Contains(t, ctl(t, 0, "promote", "n3"), "n3 (voter)")
 	require.Contains(t, ctl(t, 0, "transfer", "n2"), "The leader is n2")
 
-	var out string
-	require.Eventually(t, func() bool { // its last entry reaches n3 after the answer
-		out = ctl(t, 0, "members", "-a", g.urls["n1"], "-a", g.urls["n2"])
-		return regexp.MustCompile(`(?m)^n3 +n3:7000 +voter +- +\d+ +- +\d+ +0 +\S+$`).MatchString(out)
-	}, 10*time.Second, time.Millisecond)
-	require.Regexp(t, `(?m)^group default, leader n2, term \d+$`, out)
-	require.Regexp(t, `(?m)^n1 +n1:7000 +follower `, out)
-	require.Regexp(t, `(?m)^n2 +n2:7000 +leader `, out)
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // the members learn of the new term after the answer
+		var out strings.Builder
+		require.Zero(c, run(t.Context(), []string{"members", "-a", g.urls["n1"], "-a", g.urls["n2"]}, &out, &out))
+		require.Regexp(c, `(?m)^group default, leader n2, term \d+$`, out.String())
+		require.Regexp(c, `(?m)^n1 +n1:7000 +follower `, out.String())
+		require.Regexp(c, `(?m)^n2 +n2:7000 +leader `, out.String())
+		require.Regexp(c, `(?m)^n3 +n3:7000 +voter +- +\d+ +- +\d+ +0 +\S+$`, out.String())
+	}, launch.Patience, time.Millisecond)
 
 	require.Contains(t, ctl(t, 0, "remove", "n3"), "Nothing was changed")
 	require.Len(t, g.nodes["n2"].Status().Configuration.Voters, 3)
@@ -229,7 +245,7 @@ func TestTopSaysWhyNobodyLeads(t *testing.T) {
 	g.stop("n3")
 	require.Eventually(t, func() bool {
 		return g.nodes["n1"].Status().Leader.ID == ""
-	}, 10*time.Second, time.Millisecond)
+	}, launch.Patience, time.Millisecond)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &watcher{enough: cancel}
@@ -249,7 +265,7 @@ func TestMembersNamesTheVoterThatMayLead(t *testing.T) {
 	g.stop("n1")
 	require.Eventually(t, func() bool {
 		return g.nodes["n2"].Status().Leader.ID == "" && g.nodes["n3"].Status().Leader.ID == ""
-	}, 10*time.Second, time.Millisecond)
+	}, launch.Patience, time.Millisecond)
 
 	var out strings.Builder
 	run(t.Context(), []string{"members", "-a", g.urls["n2"] + "," + g.urls["n3"]}, &out, &out)
@@ -320,7 +336,7 @@ func TestCheckMembers(t *testing.T) {
 	all := []string{"members", "-a", g.urls["n1"], "-a", g.urls["n2"]}
 	require.Eventually(t, func() bool {
 		return run(t.Context(), append(all, "--check"), io.Discard, io.Discard) == 0
-	}, 10*time.Second, time.Millisecond)
+	}, launch.Patience, time.Millisecond)
 	follower := g.urls["n1"]
 	if g.nodes["n1"].Status().Role == node.Leader {
 		follower = g.urls["n2"]
@@ -331,7 +347,7 @@ func TestCheckMembers(t *testing.T) {
 	g.stop("n2")
 	require.Eventually(t, func() bool {
 		return g.nodes["n1"].Status().Leader.ID == ""
-	}, 10*time.Second, time.Millisecond)
+	}, launch.Patience, time.Millisecond)
 	ctl(t, 0, all...)
 	require.Contains(t, ctl(t, exitFailed, append(all, "--check")...), "problems found")
 	v := ctlJSON(t, 0, all...).(map[string]any)
