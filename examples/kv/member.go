@@ -98,7 +98,12 @@ func listen(c *service.Config) (*grpctransport.Transport, error) {
 
 // expire deletes what has expired. The leader does that; if two of them do, it does no harm.
 func (a *api) expire() {
-	for range time.Tick(time.Second) {
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-tick:
+		case <-a.node.Done():
+			return
+		}
 		if a.node.Status().Role != node.Leader {
 			continue
 		}

@@ -5,10 +5,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -89,16 +93,43 @@ func do(c *http.Client, method, path, body string) (string, error) {
 	return string(text), err
 }
 
-// taken has the addresses that tests use, although nobody may listen there at the moment.
-var taken sync.Map
+// drain is how long a member goes on serving after it has begun to tell clients to leave.
+const drain = 500 * time.Millisecond
 
+// steady is a client that sends one request after the other, so that it learns of a drain in time.
+type steady struct {
+	*http.Client
+	previous time.Time // when the previous request began
+}
+
+// do repeats a request only if its connection has failed after a pause that was longer than a drain. A busy machine
+// causes such pauses, and the member then had no chance to tell the client to leave.
+func (s *steady) do(method, path, body string) (string, error) {
+	for {
+		begun := time.Now()
+		text, err := do(s.Client, method, path, body)
+		pause := time.Since(s.previous)
+		s.previous = begun
+		if _, broken := errors.AsType[*url.Error](err); !broken || pause < drain {
+			return text, err
+		}
+	}
+}
+
+// freeAddrs returns addresses that stay free while their member is down. Their ports are below those that the system
+// hands out by itself, and the UDP port of the same number is held as a lock against other tests.
 func freeAddrs(t *testing.T, n int) (addrs []string) {
-	for len(addrs) < n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		require.NoError(t, l.Close())
-		if _, used := taken.LoadOrStore(l.Addr().String(), true); !used {
-			addrs = append(addrs, l.Addr().String())
+	for tries := 0; len(addrs) < n; tries++ {
+		require.Less(t, tries, 1000, "there are no free ports")
+		addr := fmt.Sprint("127.0.0.1:", 10_000+rand.N(20_000))
+		lock, err := net.ListenPacket("udp", addr)
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = lock.Close() })
+		if l, err := net.Listen("tcp", addr); err == nil {
+			require.NoError(t, l.Close())
+			addrs = append(addrs, addr)
 		}
 	}
 	return addrs
@@ -114,18 +145,18 @@ func TestRollingRestart(t *testing.T) {
 	peers := fmt.Sprintf("a=%s,b=%s,c=%s", addrs[0], addrs[1], addrs[2])
 	for i, id := range []string{"a", "b", "c", "d"} {
 		p := &process{http: addrs[4+i], args: []string{"member", "--id", id, "--peers", peers,
-			"--addr", addrs[i], "--http", addrs[4+i], "--dir", t.TempDir(), "--drain", "500ms"}}
+			"--addr", addrs[i], "--http", addrs[4+i], "--dir", t.TempDir(), "--drain", drain.String()}}
 		p.start(t)
 		members = append(members, p)
 	}
 	members[0].awaitReady(t)
 	add := "http://:secret@" + members[0].http + "/raft/members?add=d=" + addrs[3]
-	r, err := http.NewRequest("POST", add, nil)
-	require.NoError(t, err)
-	joined, err := http.DefaultClient.Do(r)
-	require.NoError(t, err)
-	require.NoError(t, joined.Body.Close())
-	require.Equal(t, http.StatusOK, joined.StatusCode)
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // an election may interrupt the change
+		joined, err := http.Post(add, "", nil)
+		require.NoError(t, err)
+		require.NoError(t, joined.Body.Close())
+		require.Equal(t, http.StatusOK, joined.StatusCode)
+	}, time.Minute, 10*time.Millisecond)
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -134,10 +165,11 @@ func TestRollingRestart(t *testing.T) {
 	var requests [4]int
 	for i := range failed {
 		clients.Go(func() {
-			key, writer, reader := fmt.Sprint("/kv/", i), members.client(i), members.client(i+1)
+			key := fmt.Sprint("/kv/", i)
+			writer, reader := &steady{members.client(i), time.Now()}, &steady{members.client(i + 1), time.Now()}
 			for n := 0; ctx.Err() == nil && failed[i] == nil; n++ {
-				_, err := do(writer, "PUT", key, fmt.Sprint(n))
-				value, err2 := do(reader, "GET", key, "")
+				_, err := writer.do("PUT", key, fmt.Sprint(n))
+				value, err2 := reader.do("GET", key, "")
 				if failed[i] = cmp.Or(err, err2); failed[i] == nil && value != fmt.Sprint(n) {
 					failed[i] = fmt.Errorf("%s is %s after the write of %d", key, value, n)
 				}
