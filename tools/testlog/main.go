@@ -3,7 +3,9 @@
 //	go test -json ./... | testlog RESULTS
 //
 // prints roughly what go test prints without -json, and appends the outcome of each test to the
-// file RESULTS. After any number of such runs,
+// file RESULTS. With the flag -quiet, it fails if a package that passes has printed lines other than
+// through t.Log or t.Output, because they would bury the failure of any test in that package.
+// After any number of such runs,
 //
 //	testlog -skipped RESULTS
 //
@@ -12,6 +14,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -26,14 +29,21 @@ import (
 
 func main() {
 	list := flag.Bool("skipped", false, "list the tests that never ran")
+	quiet := flag.Bool("quiet", false, "fail if a package that passes prints outside of t.Log and t.Output")
 	flag.Parse()
 	results, err := os.OpenFile(flag.Arg(0), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		log.Fatal(err)
 	}
-	if *list {
+	switch {
+	case *list:
 		err = listSkipped(results, os.Stdout)
-	} else {
+	case *quiet:
+		var events bytes.Buffer
+		if err = filter(io.TeeReader(os.Stdin, &events), os.Stdout, results); err == nil {
+			err = checkQuiet(events.Bytes(), os.Stdout)
+		}
+	default:
 		err = filter(os.Stdin, os.Stdout, results)
 	}
 	if err != nil {
