@@ -29,12 +29,9 @@ type dialect struct {
 	maxEntries      raft.Index // per group, between compactions
 
 	// The remaining fields tune the store for one group or for thousands.
-	//
+
 	// spanBytes, if not 0, makes the index sparse: one extent covers all of a group's batches that begin within this
 	// many bytes. It requires cutsByIndex, under which a truncation record never follows entries in the same batch.
-
-	// spanBytes, unless it is 0, makes the index sparse: an extent takes all of a group's batches that
-	// begin within so many bytes. It needs cutsByIndex, which keeps cuts ahead of a batch's entries.
 	spanBytes int64
 	// openSegments is how many complete segments stay open. Older segments are open only while they are being read.
 	openSegments int

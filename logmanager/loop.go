@@ -137,7 +137,7 @@ func (s *stream) prepareSome() (more bool) {
 	}
 	select {
 	case <-time.After(fillPause):
-	case <-s.preparer.wake: // the spare was taken, or segments can be removed
+	case <-s.preparer.wake: // the spare segment was taken, or old segments can be removed
 	case <-s.preparer.stop:
 		return false
 	}

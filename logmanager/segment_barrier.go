@@ -39,7 +39,7 @@ func (all barriers) before(n uint64) uint64 {
 	return n
 }
 
-// from returns the barriers that matter to a log that begins with segment first.
+// from returns the barriers that still apply once the log begins with segment number first.
 func (all barriers) from(first uint64) barriers {
 	return slices.DeleteFunc(all, func(b barrier) bool { return b.upTo <= first })
 }

@@ -101,8 +101,8 @@ func (m *segmentMaker) create(atLeast int64) (*segment, error) {
 	}
 }
 
-// affordableSize returns the size for the next segment. Unless the segment would be very small, it leaves three quarters of the
-// free space for snapshots, which are needed to remove older segments.
+// affordableSize returns the size for the next segment. Unless the segment would be very small, it leaves three
+// quarters of the free space for snapshots, which are needed to remove older segments.
 func (m *segmentMaker) affordableSize(atLeast int64) int64 {
 	size, free := m.size, m.free()
 	return max(min(size, max(free/4, m.firstSize), max(free, atLeast)), atLeast)
@@ -208,7 +208,7 @@ func (m *segmentMaker) current() string {
 	return path.Join(m.dir, segmentName(m.next-1)+segmentSuffix)
 }
 
-// setNext sets number and size of the segment after s.
+// setNext sets the number and the size of the segment that follows s.
 func (m *segmentMaker) setNext(s *segment) {
 	m.next = s.number + 1
 	m.size = min(max(2*s.size, m.firstSize), m.maxSize)

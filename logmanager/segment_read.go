@@ -27,7 +27,7 @@ type reader struct {
 	window
 }
 
-// batches collects a group's entries up to index to, beginning with the batch at an offset.
+// batches collects a group's entries up to index to, by scanning the batches from offset at.
 func (r *reader) batches(group uint32, at int64, to raft.Index) error {
 	for r.next <= to && !r.full {
 		head, err := r.read(at, batchHead)
@@ -48,7 +48,7 @@ func (r *reader) batches(group uint32, at int64, to raft.Index) error {
 	return nil
 }
 
-// batch collects the entries of one batch, whose payload is between two offsets.
+// batch collects entries up to index to from one batch, whose payload lies between the offsets at and end.
 func (r *reader) batch(at, end int64, to raft.Index) error {
 	for at < end && r.next <= to && !r.full {
 		b, err := r.read(at, int(min(raft.MinFrame, end-at)))

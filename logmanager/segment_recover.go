@@ -44,7 +44,7 @@ func (s *stream) recover() error {
 	if err := s.clearStale(); err != nil {
 		return err
 	}
-	if err := s.dirHandle.Sync(); err != nil { // the last rename may not be durable
+	if err := s.dirHandle.Sync(); err != nil { // the previous process may have renamed a segment without syncing the directory
 		return storageError("sync "+s.dir, err)
 	}
 	return s.raiseMark()
@@ -102,7 +102,7 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 			return end, err
 		}
 		if valid && s.frontRemoved() && s.sequence == 0 {
-			s.sequence = h.sequence - 1 // the stream begins here
+			s.sequence = h.sequence - 1 // older segments were removed, so accept the first sequence number found
 		}
 		if !valid || h.sequence != s.sequence+1 || h.padded() > seg.size-s.end-batchHead {
 			break
@@ -168,7 +168,7 @@ func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err e
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		closed := s.clean && s.end > segmentHead
-		seg.stale = seg.stale && last && !closed // after a kill the zeros may not be durable
+		seg.stale = seg.stale && last && !closed // without a clean shutdown, zeros in a reused file may not be durable yet
 		return torn, err
 	}
 	var h batch

@@ -73,7 +73,7 @@ func (r *retired) closeLive(s *segment) error {
 
 func (s *segment) closeFile() error {
 	if s.parked {
-		return nil // the last reader closes it
+		return nil // a parked segment's file is closed by its last reader
 	}
 	return s.file.Close()
 }

@@ -112,7 +112,7 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 		if errors.Is(err, ErrAgain) {
 			p.ready = s
 		} else {
-			_ = s.file.Close() // it may be closed already
+			_ = s.file.Close() // a failed publish may have closed the file already
 		}
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 	return s, nil
 }
 
-// close closes the spare. Its file is removed when the store is opened again.
+// close closes the file of the spare segment. The file is removed when the store is next opened.
 func (p *spares) close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

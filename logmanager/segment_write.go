@@ -12,7 +12,7 @@ const (
 	// scan to find an entry.
 	batchBytes = 64 << 10
 
-	// keepBytes bounds the buffer that is kept between writes.
+	// keepBytes is the largest write buffer that is retained for the next write.
 	keepBytes = 4 << 20
 )
 
@@ -120,7 +120,7 @@ func (s *stream) rotate(n int64) error {
 	if err := s.clearStale(); err != nil {
 		return err
 	}
-	s.direct.close() // the next segment may need the descriptor
+	s.direct.close() // free the file descriptor, which the next segment may need
 	openings := s.dialect.openings * s.content.openingBytes()
 	need := segmentHead + openings + batchHead + n + alignment + closeBytes
 	seg, err := s.spares.take(need)

@@ -47,7 +47,7 @@ func (s *Shared) markLost(g *sharedGroup, why string) {
 
 func (g *sharedGroup) clearDamage() { g.damage, g.damagedIn = nil, 0 }
 
-// settleDamage decides, at the end of the replay, which groups are lost.
+// settleDamage decides, at the end of the replay, which groups have lost their logs to corruption.
 func (s *Shared) settleDamage() error {
 	for _, g := range s.groups {
 		if g.damage == nil || !g.skipping && s.covered != nil && s.covered(g.id) >= g.base.Index {
@@ -99,7 +99,7 @@ func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (streamE
 // undoReplay discards the replayed state, and leaves the store empty.
 func (s *Shared) undoReplay() {
 	for _, seg := range s.segments {
-		_ = s.retired.closeLive(seg) // nothing was written
+		_ = s.retired.closeLive(seg) // replay has written nothing, so an error of Close is harmless
 	}
 	s.segments, s.end, s.sequence, s.clean = nil, 0, 0, false
 	s.groups, s.dirty, s.barriers, s.lastNumber = nil, nil, nil, 0

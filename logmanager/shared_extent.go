@@ -16,7 +16,7 @@ import (
 // are enough for a log of 256 TiB.
 type extent struct {
 	first  low48  // the index of the extent's first entry
-	at     low48  // a position in the stream, see segment.start
+	at     low48  // the extent's offset in the whole stream; see segment.start
 	before uint32 // the value of groupLog.added before this extent was added
 }
 

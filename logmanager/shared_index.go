@@ -141,7 +141,7 @@ func (l *groupLog) compact(to raft.Index) {
 	n := l.extentOf(to + 1)
 	l.extentBytes -= l.sumBytes(0, n)
 	if l.extents = l.extents[n:]; 8*n >= len(l.extents) {
-		l.extents = slices.Clone(l.extents) // frees enough to be worth the copy
+		l.extents = slices.Clone(l.extents) // copy only when that frees enough memory to be worthwhile
 	}
 	l.base = l.idAt(to)
 	l.runs = l.runs.compact(to, l.last.Index)

@@ -26,7 +26,8 @@ type budget struct{ bytes, extents int }
 
 func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
 
-// moveSome adds one step of the planned moves to the buffer, which is empty.
+// moveSome does one step of copying live entries out of the oldest segment. It adds the copies to the write buffer,
+// which must be empty.
 func (s *Shared) moveSome() error {
 	left := budget{int(min(stepBytes, s.spares.maker.maxSize/4)), stepExtents}
 	s.prefetchMoves(left)

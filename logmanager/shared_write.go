@@ -53,7 +53,7 @@ func (s *Shared) add(w *Write) error {
 // declare adds a new group.
 func (s *Shared) declare(id raft.GroupID) (*sharedGroup, error) {
 	number := s.lastNumber + 1
-	for number == 0 || s.byNumber[number] != nil { // the numbers have wrapped around
+	for number == 0 || s.byNumber[number] != nil { // skip numbers that are in use after a wraparound
 		number++
 	}
 	if err := s.reserve(number, recordHead+4+len(id)); err != nil {

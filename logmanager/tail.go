@@ -46,8 +46,8 @@ type Tail struct {
 	inflight []inflightWrite // writes in flight, oldest first
 }
 
-// inflightWrite records the index up to which a write in flight agrees with the current log. A truncation lowers that index,
-// because the write's later entries are no longer in the log.
+// inflightWrite records the index up to which a write in flight agrees with the current log. A truncation lowers that
+// index, because the write's later entries are no longer in the log.
 type inflightWrite struct {
 	seq        uint64
 	agreesUpTo raft.Index

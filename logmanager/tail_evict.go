@@ -21,6 +21,6 @@ func (t *Tail) Evict(i raft.Index) {
 	}
 }
 
-// maxIdleInflight is the capacity of Tail.inflight above which Evict frees the slice. Fewer writes than this are in flight
-// while the disk keeps up.
+// maxIdleInflight is the capacity of Tail.inflight above which Evict frees the slice. Fewer writes than this are in
+// flight while the disk keeps up.
 const maxIdleInflight = 16

@@ -16,7 +16,7 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	t.configurations = []raft.Configuration{snapshot.Configuration.Clone()}
 	t.durable = snapshot.Last.Index
 	for m := range t.inflight {
-		// The entries of writes in flight are no longer in the log. The snapshot is durable.
+		// The entries of writes in flight are no longer in the log, but the log is durable up to the snapshot.
 		t.inflight[m].agreesUpTo = snapshot.Last.Index
 	}
 	t.reset, t.truncate, t.compact = snapshot.Last, 0, 0

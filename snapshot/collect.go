@@ -18,7 +18,7 @@ const servedFor = time.Minute
 // Collect removes the snapshots that are no longer needed. If a removal fails, a later call retries it.
 func (f *Files) Collect(now time.Duration) error { return f.collect(now, func(*published) {}) }
 
-// collect calls before with each snapshot that it is about to remove.
+// collect implements Collect. It calls the function before for each snapshot that it is about to remove.
 func (f *Files) collect(now time.Duration, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()

@@ -252,8 +252,8 @@ func (f *Files) find(last raft.LogID) *published {
 	return nil
 }
 
-// acquireSuperseding returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The caller must
-// release the result. A mark, which is a snapshot without the state, does not supersede a full snapshot.
+// acquireSuperseding returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The
+// caller must release the result. A mark, which is a snapshot without the state, does not supersede a full snapshot.
 func (f *Files) acquireSuperseding(m *manifest) *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -208,7 +208,7 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
 	named := in.meta.Configuration
-	named.Schemas = meta.Configuration.Schemas // a leader of an earlier release leaves them out
+	named.Schemas = meta.Configuration.Schemas // a leader of an earlier release does not send the schemas
 	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(named))
 	if meta.Last == in.meta.Last && meta.Bytes == in.meta.Bytes && meta.Files == in.meta.Files &&
 		same && meta.Configuration.Index == in.meta.Configuration.Index && !meta.Mark {

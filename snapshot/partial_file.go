@@ -161,7 +161,7 @@ func (p *partialFile) rewrite(
 	if in.path == p.path && size < p.Size {
 		written = p.path
 		if out, err = p.files.Open(p.path); err == nil {
-			err = out.Truncate(size) // the size may not be durable either
+			err = out.Truncate(size) // set the size again, because it may not be durable either
 		}
 	} else {
 		written = path.Join(path.Dir(p.path), copyName)

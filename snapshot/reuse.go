@@ -61,8 +61,8 @@ func (in *installation) prepare(m *manifest) error {
 	return s.removeInstalls(func(other string, _ raft.LogID) bool { return other != name })
 }
 
-// resume writes the manifest again, for the reason given at [partialFile.reuse]. It removes an
-// interrupted copy, which must not be published.
+// resume prepares the directory of an earlier attempt. It rewrites the manifest, whose sync may have failed (see
+// [partialFile.reuse]), and removes any interrupted copy of a file, which must not be published.
 func (in *installation) resume() error {
 	files, temporary := in.store.files, path.Join(in.dir, copyName)
 	if err := files.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {

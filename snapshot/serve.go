@@ -37,7 +37,8 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 		b := replyBuffer(into, len(part))
 		copy(b[replyHead:], part)
 		return encodeReply(reply{chunkID: id, total: int64(len(raw))}, b), nil
-	case id.kind == manifestChunk || id.sum != snap.manifest.sum: // the request is for a different snapshot with the same last entry
+	case id.kind == manifestChunk || id.sum != snap.manifest.sum:
+		// The request is for a different snapshot with the same last entry.
 		return encodeReply(gone, replyBuffer(into, 0)), nil
 	}
 	b, err := f.serveChunk(snap, id, into)

@@ -55,8 +55,8 @@ type Store interface {
 
 	// Export writes a whole snapshot, verified, as one stream: a backup.
 	Export(w io.Writer, last raft.LogID) error
-	// Stage begins a copy of a backup, from which the state can be restored. It is not one of the
-	// store's snapshots.
+	// Stage creates an empty temporary copy of a backup, from which the state can be restored once the copy is
+	// complete. The copy is not one of the store's snapshots.
 	Stage() (Staged, error)
 }
 

@@ -45,7 +45,7 @@ func (id *chunkID) append(b []byte) []byte {
 
 const chunkIDBytes = 30
 
-// readChunkID decodes what append wrote.
+// readChunkID decodes the output of chunkID.append.
 func readChunkID(b []byte) (id chunkID, err error) {
 	if b[0] != wireVersion {
 		return id, fmt.Errorf("%w: install protocol version %d, this program has version %d",

@@ -138,7 +138,7 @@ func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
 	return dst, kind
 }
 
-// extensionBytes returns how many bytes appendExtended adds to the body.
+// extensionBytes returns how many bytes the fields of later protocol revisions add to the encoding of m.
 func extensionBytes(m *raft.Message) int {
 	var f fields
 	switch binaryBody := isBinary(kindOf(m.Body)); {

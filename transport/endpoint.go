@@ -142,7 +142,7 @@ func (l *link) takeBreak() bool {
 
 // reportBreak notifies the receiver that the link has ended, unless a partition prevents that.
 func (l *link) reportBreak() {
-	l.mu.Lock() // a Send may still be in progress
+	l.mu.Lock() // a concurrent Send may still be adding to l.senders
 	senders := slices.Sorted(maps.Keys(l.senders))
 	l.mu.Unlock()
 	if to, open := l.net.open(l.route); open {

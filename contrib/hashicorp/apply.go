@@ -88,8 +88,8 @@ func (r *Raft) leading() (node.Status, error) {
 	return s, ErrNotLeader
 }
 
-// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends. Without it,
-// calls of the node would wait indefinitely for the next leader.
+// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends.
+// Without it, calls of the node would wait indefinitely for the next leader.
 func (r *Raft) leadershipContext(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.life)
 	go func() {

@@ -30,7 +30,7 @@ const opaquePort = ":opaque"
 
 func peerAddr(a ServerAddress) string {
 	if a == "" {
-		return "" // invalid in both libraries
+		return "" // an empty address is invalid in both libraries
 	}
 	host, port, err := net.SplitHostPort(string(a))
 	if err == nil && host != "" && port != "" && !strings.HasSuffix(string(a), opaquePort) {

@@ -33,7 +33,7 @@ type logStore struct {
 	base        atomic.Uint64 // the index before the log's first entry
 	lastRestore atomic.Uint64 // the index of the newest entry of type logRestore
 
-	// Only Load and Write use these.
+	// Only Load and Write use the following fields.
 	preloaded      *logmanager.Stored
 	hard           jraft.HardState
 	configurations []jraft.Configuration // all that a truncation could bring back into effect, oldest first; never empty
@@ -236,8 +236,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 	return s.failure
 }
 
-// warnOfRestoreEntries logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft, and
-// when they have been compacted.
+// warnOfRestoreEntries logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft,
+// and when they have been compacted.
 func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
 	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {

@@ -124,7 +124,8 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 		return nil
 	case isOwn:
 		return m.endTrial(own)
-	case meta.Last.Index < m.snapshots.lastTaken(): // a trial: it begins with a snapshot that is one entry later than the backup
+	case meta.Last.Index < m.snapshots.lastTaken():
+		// This is a trial restore, which begins by taking a snapshot that is one entry later than the backup.
 		return m.beginTrial(meta, r)
 	}
 	w, err := m.snapshots.fill(meta, r)
@@ -134,7 +135,8 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	if err != nil {
 		return fmt.Errorf("put it into the SnapshotStore: %w", err)
 	}
-	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index}) // a failure is recorded in m.failed, and retried by lockRestored
+	// A failure is recorded in m.failed, and retried by lockRestored.
+	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index})
 	return nil
 }
 

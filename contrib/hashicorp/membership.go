@@ -98,7 +98,8 @@ func (c *changer) makeUntil(ctx context.Context, parts ...node.Change) error {
 		if err == nil {
 			c.members, c.ifIndex = members, members.Index
 		}
-		if !errors.Is(err, jraft.ErrChangeInProgress) || ctx.Err() != nil { // retry while an earlier leader's change is in progress
+		// Retry only while a change by an earlier leader is in progress.
+		if !errors.Is(err, jraft.ErrChangeInProgress) || ctx.Err() != nil {
 			return err
 		}
 	}

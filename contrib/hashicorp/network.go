@@ -20,11 +20,12 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// NetworkTransport connects members by gRPC on a [StreamLayer]. It serves one [Raft], also when it
-// is embedded in another type, or wrapped as a [Transport].
+// NetworkTransport connects members by gRPC on a [StreamLayer]. It serves one [Raft], even if it is embedded in
+// another type, or wrapped as a [Transport].
 //
-// It does not speak the protocol of hashicorp/raft: the methods that would send its calls return
-// [errors.ErrUnsupported]. [Raft] calls only AppendEntries, and only that of a wrapper.
+// It does not speak the protocol of hashicorp/raft: the methods that would send that protocol's calls return
+// [errors.ErrUnsupported]. [Raft] calls none of these methods, except that it sends its own messages through
+// AppendEntries if the transport is wrapped.
 type NetworkTransport struct {
 	unsupportedCalls
 	// TimeoutScale has no effect, because snapshots are sent in chunks that each have their own timeout.
@@ -34,7 +35,7 @@ type NetworkTransport struct {
 	received chan RPC
 	closing  chan struct{}
 	ids      sync.Map // address to ServerID, for the ServerAddressProvider
-	conns    sync.Map // of *trackedConn
+	conns    sync.Map // the set of open *trackedConn
 
 	mu   sync.Mutex
 	grpc *grpctransport.Transport // nil before NewRaft

@@ -90,7 +90,7 @@ func (r *Raft) runSnapshots() {
 			s := r.Node().Status()
 			if covered := s.Snapshot.Last.Index; s.Applied > covered &&
 				uint64(s.Last-covered) >= r.config.Load().SnapshotThreshold {
-				_, _ = r.Node().Snapshot(r.life) // the node logs a failure
+				_, _ = r.Node().Snapshot(r.life) // the node itself logs any failure
 			}
 			due = vary()
 		}

@@ -255,8 +255,8 @@ func (in *installation) Err() error   { return in.err }
 func (in *installation) Bytes() int64 { return in.received.Load() }
 func (in *installation) Done() bool   { return in.done }
 
-// switchToLaterState switches the installation to the later state that the source sends instead of the requested snapshot.
-// description is its SnapshotMeta as JSON.
+// switchToLaterState switches the installation to the later state that the source sends instead of the requested
+// snapshot. description is its SnapshotMeta as JSON.
 func (in *installation) switchToLaterState(description []byte) error {
 	var m SnapshotMeta
 	if json.Unmarshal(description, &m) != nil || m.Index <= uint64(in.meta.Last.Index) ||

@@ -50,7 +50,7 @@ func (r *Raft) Leader() ServerAddress {
 func (r *Raft) LastContact() time.Time { return r.lastContact(new(r.Node().Status())) }
 
 func (r *Raft) lastContact(s *node.Status) time.Time {
-	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the member just stepped down, and noteLeadership has not run yet
+	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the member has only just stepped down
 		return time.Now()
 	}
 	if led := r.ledUntil.Load(); led != nil && led.After(s.LeaderContact) {

@@ -34,8 +34,8 @@ func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
 	return network, network != nil
 }
 
-// SetHeartbeatHandler calls the handler once, with the transport as the command. That is how
-// [NewRaft] finds the transport inside a wrapper.
+// SetHeartbeatHandler does not handle heartbeats. It calls handler once, with the transport itself as RPC.Command,
+// which lets [NewRaft] find the transport inside a wrapper.
 func (t *NetworkTransport) SetHeartbeatHandler(handler func(RPC)) {
 	if handler != nil {
 		handler(RPC{Command: t, RespChan: make(chan RPCResponse, 1)})

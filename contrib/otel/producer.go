@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// NewProducer returns the metrics of members, for the option metric.WithProducer of a reader. The
-// SDK has no other way to export histograms that exist already.
+// NewProducer returns a producer of the members' metrics, to pass to a reader with metric.WithProducer. That is the
+// SDK's only way to export histograms that are already aggregated.
 func NewProducer(members ...*node.Node) metric.Producer {
 	r := prometheus.NewRegistry()
 	for _, n := range members {

@@ -39,7 +39,7 @@ const (
 	hostLiveLog  = "jraft_host_live_log_bytes"
 )
 
-// sums names the metrics of the table values that a Host exports as a sum over all its members.
+// sums names the per-member metrics that a Host exports as a sum over all its members.
 var sums = []string{
 	"jraft_pending_bytes", "jraft_pending_reads", "jraft_elections_total",
 	"jraft_leader_changes_total", "jraft_applied_bytes_total",

@@ -122,7 +122,7 @@ func (g *group) runAdminRequest(addr string, r *member.AdminRequest) member.Admi
 	l := &leaderCalls{g, ctx, addr}
 	before, err := l.configuration()
 	if err != nil {
-		if !answered(err) { // nothing was changed: the member can ask again
+		if !answered(err) { // this call changes nothing, so the member can safely retry
 			err = fmt.Errorf("%w: %w", raft.ErrNoLeader, err)
 		}
 		return member.AdminReply{Err: err}

@@ -283,7 +283,9 @@ func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err 
 	more, err := io.ReadFull(o.file, b[n:])
 	n += more
 	switch {
-	case err == io.EOF || err == io.ErrUnexpectedEOF: // compared with ==, to match only ReadFull's own errors and not those that the store wraps
+	case err == io.EOF || err == io.ErrUnexpectedEOF:
+		// The errors are compared with ==, to match only those of ReadFull itself, and not those that the store
+		// wraps.
 		eof, o.next = true, nil
 	case err != nil:
 		o.closeFile()

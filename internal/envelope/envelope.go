@@ -24,7 +24,7 @@ const MaxBytes = 64
 // Envelope is the part of a message that does not depend on its kind. A member of Revision0 sends
 // the zero Envelope.
 type Envelope struct {
-	// Understands is the newest revision that the sender reads.
+	// Understands is the newest protocol revision that the sender can read.
 	Understands Revision
 	// Revision is the revision in which the message is written: the newest that both sides are known to read. A
 	// transport may lower it if it knows that the receiver is older. In Revision0, messages with binary bodies lose

@@ -57,7 +57,7 @@ func Value[T any](p *T) {
 
 func (l *List) add(from, bytes uintptr) { l.count += fill(l.spans[l.count:], from, bytes) }
 
-// fill covers as much of a range as it can with the spans, and returns how many it has used.
+// fill stores as much of a memory range in spans as fits, and returns how many spans it used.
 func fill(spans []span, from, bytes uintptr) (n int) {
 	if bytes == 0 {
 		return 0

@@ -195,7 +195,7 @@ func (m *Mem) PowerLosses(
 	return false
 }
 
-// sum adds the whole tree to h.
+// sum hashes the names and the content of n and its descendants into h.
 func (n *memNode) sum(h hash.Hash64, name string) {
 	_, _ = fmt.Fprintf(h, "%s %v %d\n", name, n.names != nil, n.now.size) // a hash never fails
 	for _, s := range n.now.sectors {

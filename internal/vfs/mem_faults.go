@@ -11,17 +11,17 @@ type Op uint8
 // These are the kinds of operation, each with the methods that count as it. The kinds up to OpSyncDir change
 // something.
 const (
-	OpCreate   Op = iota // Create, Link and MkdirAll
-	OpRename             // Rename
-	OpRemove             // Remove
-	OpWrite              // WriteAt
-	OpTruncate           // Truncate and Allocate
-	OpSync               // Sync
-	OpSyncData           // SyncData
-	OpSyncDir            // SyncDir
-	OpOpen               // Open and Lock
-	OpRead               // ReadAt and Size
-	OpList               // List
+	OpCreate Op = iota // Create, Link and MkdirAll
+	OpRename
+	OpRemove
+	OpWrite    // WriteAt
+	OpTruncate // Truncate and Allocate
+	OpSync
+	OpSyncData
+	OpSyncDir
+	OpOpen // Open and Lock
+	OpRead // ReadAt and Size
+	OpList
 	opKinds
 )
 
@@ -122,8 +122,8 @@ func (m *Mem) ClearFaults() {
 	m.faults = nil
 }
 
-// StopAfter allows n more changing operations. Then everything fails with [ErrCrashed], until Crash
-// or Kill.
+// StopAfter allows n more operations that change something. After that, every operation fails with [ErrCrashed],
+// until Crash or Kill is called.
 func (m *Mem) StopAfter(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -67,8 +67,8 @@ func (d *memNames) crash(keep Keep, rng *rand.Rand) {
 	d.now = maps.Clone(d.durable)
 }
 
-// crash visits the tree in the order of names, so that the same random source gives the same
-// outcome.
+// crash simulates a power loss in n and its descendants. It visits them in the order of their names, so that the same
+// random source gives the same outcome.
 func (n *memNode) crash(keep Keep, rng *rand.Rand) {
 	if n.names == nil {
 		n.memContent.crash(keep, rng)

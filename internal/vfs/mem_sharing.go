@@ -28,7 +28,8 @@ func (m *Mem) checkClosed(op Op, names ...string) error {
 	return nil
 }
 
-// inUse ignores open directories: on Windows, OpenDir opens nothing.
+// inUse reports whether the named file, or a file or lock below it, is open. It ignores open directories, because on
+// Windows OpenDir opens no handle.
 func (m *Mem) inUse(name string) bool {
 	node, _ := m.find(name) // nil if there is none
 	for handle := range m.open {

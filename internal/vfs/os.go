@@ -113,7 +113,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 		}
 		return nil, pathError("lock", name, wrapShortage(err))
 	}
-	if isLink(name) { // Windows opens the link itself
+	if isLink(name) { // on Windows, lockFile opens a symbolic link instead of failing
 		return nil, errors.Join(pathError("lock", name, errLink), f.Close())
 	}
 	text := []byte(fmt.Sprintf("pid %d %s", os.Getpid(), holder))

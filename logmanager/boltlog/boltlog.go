@@ -32,7 +32,7 @@ const (
 	// deleteAtOnce is the most compacted entries that one write deletes, unless disk space is low.
 	deleteAtOnce = 10_000
 
-	// newFile is the number of bbolt's last transaction in a new file.
+	// newFile is the id of the last transaction in a file that bbolt has just created.
 	newFile = 1
 )
 
@@ -159,7 +159,7 @@ func load(st *logmanager.Stored, group raft.GroupID, want raft.Index, k, v []byt
 		st.Runs = append(st.Runs, logmanager.Run{First: e.Index, Term: e.Term})
 	}
 	if e.Kind == raft.EntryConfiguration {
-		own, _, _ := raft.DecodeFrame(slices.Clone(v)) // verified above
+		own, _, _ := raft.DecodeFrame(slices.Clone(v)) // can't fail: decode has verified the frame
 		st.Configurations = append(st.Configurations, own)
 	}
 	st.Last = e.ID()

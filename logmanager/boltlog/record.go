@@ -15,7 +15,7 @@ import (
 // outdated entry counts as corruption.
 type record struct {
 	hard  raft.HardState
-	base  raft.LogID // the entry before the first one
+	base  raft.LogID // the entry before the log's first entry
 	last  raft.LogID // equal to base if there is no entry
 	first raft.Index // the first index still in the bucket, which may have compacted entries awaiting deletion
 	sum   uint64     // the sum of the checksums of all entries in the bucket
@@ -67,7 +67,7 @@ func groupSum(group, record []byte) uint64 {
 	return uint64(raft.Checksum(append(append([]byte{byte(len(group))}, group...), record...)))
 }
 
-// writeRecords writes the changed records, and the sum of all groups.
+// writeRecords writes the changed group records, and updates the checksum sum over all groups.
 func writeRecords(tx *bbolt.Tx, changed map[raft.GroupID]*record) error {
 	groups, meta := tx.Bucket(groupsBucket), tx.Bucket(metaBucket)
 	sum, err := readSum(meta)
@@ -98,7 +98,7 @@ func readSum(meta *bbolt.Bucket) (uint64, error) {
 	return binary.LittleEndian.Uint64(b[4:]), nil
 }
 
-// checkRecords checks that no group is missing, and that none has an older record.
+// checkRecords uses the stored sum of checksums to verify that no group's record is missing or outdated.
 func checkRecords(tx *bbolt.Tx) error {
 	want, err := readSum(tx.Bucket(metaBucket))
 	if err != nil {

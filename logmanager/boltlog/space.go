@@ -17,7 +17,7 @@ import (
 // writes the store keeps a reserve of zeros after the last page, which other programs that fill the disk can't take.
 // The file never shrinks, but its free pages count as available space.
 const (
-	// reserveStep is the smallest reserve, and how much is added at once.
+	// reserveStep is the minimum disk space that the store reserves, and the step by which the reserve grows.
 	reserveStep = 256 << 10
 	// copiedEntries is how many old entries a transaction may have to copy. bbolt never splits a leaf of up to four
 	// entries, and a write changes both the first and the last leaf.

@@ -36,7 +36,7 @@ func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn,
 				MaxDelay: o.shared.Times.BackoffMax},
 			MinConnectTimeout: o.shared.Times.Connect,
 		}),
-		grpc.WithDisableRetry(), // retries keep copies of what was sent
+		grpc.WithDisableRetry(), // gRPC's retries would buffer copies of everything sent
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(mesh.WindowBytes),

@@ -70,7 +70,7 @@ func (c *caller) Call(ctx context.Context, request, buffer []byte) ([]byte, mesh
 		case <-ctx.Done():
 			return nil, mesh.Greeting{}, ctx.Err()
 		case <-c.ctx.Done():
-			if len(call.done) == 0 { // otherwise the reply came first
+			if len(call.done) == 0 { // if the reply arrived before the connection ended, the next iteration returns it
 				return nil, mesh.Greeting{}, c.failure(requests == nil)
 			}
 		}

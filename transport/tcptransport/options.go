@@ -20,7 +20,7 @@ func (o *options) Apply(opt mesh.Option) { opt(o.shared) }
 
 func shared(opt mesh.Option) Option { return mesh.Convert[Option](opt) }
 
-// Defaults.
+// These are the defaults of the options.
 const (
 	// DefaultMaxMessageBytes is large enough for the largest command that a member accepts by default, 4 MiB.
 	DefaultMaxMessageBytes = mesh.DefaultMaxMessageBytes

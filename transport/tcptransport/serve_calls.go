@@ -59,7 +59,7 @@ func (s *callServer) find(call uint32) context.CancelFunc {
 
 // start serves a request in a goroutine of its own.
 func (s *callServer) start(ctx context.Context, call uint32, request []byte) error {
-	remote, err := s.t.mesh.Authenticate(s.greeting, s.socket) // the certificate may have expired
+	remote, err := s.t.mesh.Authenticate(s.greeting, s.socket) // check again, because the certificate may have expired
 	if err != nil {
 		return err
 	}

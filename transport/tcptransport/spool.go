@@ -14,7 +14,7 @@ const sealBytes = 128 << 10
 // not survive a partial write. It also combines several TLS records into one system call.
 type spool struct {
 	net.Conn
-	holds bool // set once, after the handshake
+	holds bool // Write buffers instead of writing; set once, after the handshake
 
 	mu   sync.Mutex // needed because TLS also writes alerts and key updates during Read
 	held *[]byte    // the buffered bytes, from the pool buffers, or nil

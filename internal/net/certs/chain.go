@@ -38,7 +38,7 @@ var ErrUntrusted = errors.New("the certificate is not signed by a trusted author
 // certificate. It returns the verified paths to the roots. Error texts don't contain the current time, so a caller
 // can compare them to avoid logging the same error twice.
 func (c Chain) Verify(roots *x509.CertPool, now time.Time) ([][]*x509.Certificate, error) {
-	// One call with both usages would accept a certificate that has either.
+	// Verify each usage separately, because one call with both would accept a certificate that has only one of them.
 	if _, err := c.paths(roots, now, x509.ExtKeyUsageServerAuth); err != nil {
 		return nil, c.explain(err, now, "serverAuth")
 	}

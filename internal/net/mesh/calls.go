@@ -158,7 +158,7 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 		conn.renewAt.Store(1) // force a new connection, which may have another certificate
 	}
 	if err != nil && conn.ctx.Err() != nil {
-		cancel(context.Cause(conn.ctx)) // AfterFunc may not have run yet
+		cancel(context.Cause(conn.ctx)) // the AfterFunc on conn.ctx may not have run yet
 	}
 	if err != nil && callCtx.Err() != nil {
 		if err = context.Cause(callCtx); err != raft.ErrStopped {
@@ -201,7 +201,7 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 // acquire returns the connection for a call, and creates one if necessary. The caller must release it.
 func (c *calls) acquire(cluster string) (*callConn, error) {
 	var unused *callConn
-	defer func() { unused.close(nil) }() // after the lock is released
+	defer func() { unused.close(nil) }() // close outside the lock
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended) {

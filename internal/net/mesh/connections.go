@@ -34,7 +34,8 @@ const (
 	pendingShare = 4
 )
 
-// defaultMaxConnections leaves most descriptors to the log and the application.
+// defaultMaxConnections returns the default limit on incoming connections. It leaves most file descriptors to the log
+// and the application.
 func defaultMaxConnections() int { return min(max(descriptorLimit()/4, 16), maxDefaultConnections) }
 
 // connTable tracks the open incoming connections. When there are too many, it closes unauthenticated connections
@@ -284,6 +285,6 @@ func (c *Conn) Consumed(n int) {
 // Abort closes the connection of a peer that does not complete a message, or does not read.
 func (c *Conn) Abort() {
 	if c != nil {
-		_ = c.Conn.Close() // the carrier notices, and closes c
+		_ = c.Conn.Close() // the carrier's next read fails, and it then calls c.Close
 	}
 }

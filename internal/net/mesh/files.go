@@ -174,8 +174,8 @@ func parseFiles(files [3]certs.File) (*fileSet, error) {
 	trusted := certs.Pool(authorities)
 	return &fileSet{chain: chain, config: &tls.Config{
 		Certificates: []tls.Certificate{own},
-		RootCAs:      trusted, // for members that this one dials
-		ClientCAs:    trusted, // for members that dial this one
+		RootCAs:      trusted, // verifies the members that this process dials
+		ClientCAs:    trusted, // verifies the members that dial this process
 		MinVersion:   tls.VersionTLS13,
 	}}, nil
 }

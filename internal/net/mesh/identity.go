@@ -95,7 +95,7 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 			ids = append(ids, raft.PeerID(u.Path[1:]))
 		}
 	}
-	if len(ids) == 0 { // the peer may see this text, so it does not contain the cluster
+	if len(ids) == 0 { // the error omits the cluster id, because the unauthenticated peer may see it
 		return nil, fmt.Errorf("need a URI name raft://<this cluster>/<peer id>, has %v",
 			s.PeerCertificates[0].URIs)
 	}

@@ -30,7 +30,7 @@ type inbound struct {
 func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 	in := &inbound{t: t, stream: stream, Remote: r, counters: new(counters),
 		senders: make(map[raft.PeerID]raft.GroupID)}
-	if r.peer != nil { // otherwise there is no address to count the messages under
+	if r.peer != nil { // a peer that advertises no address is not counted in Stats
 		in.counters = &r.peer.counters
 	}
 	done := make(chan error, 1)

@@ -41,7 +41,7 @@ type lane struct {
 	failure error                   // why the running lane has no stream, or nil if no attempt has failed
 	abort   context.CancelCauseFunc // ends the current session; nil if there is none
 
-	// Only the running goroutine uses these.
+	// Only the lane's goroutine uses backoff and problem.
 	backoff time.Duration
 	problem string // the category of the last logged error; empty once connected
 

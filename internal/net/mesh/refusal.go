@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Reasons why this side refuses or ends a stream. They reach the peer as text.
+// These errors are reasons for rejecting or ending an incoming stream. They reach the peer only as text.
 var (
 	ErrNoCluster = errors.New("no member is registered yet, so the cluster is unknown")
 	ErrShutdown  = errors.New("the peer is shutting down")
@@ -25,7 +25,7 @@ var reasons = []struct {
 	{"cluster", raft.ErrWrongCluster},
 	{"identity", ErrIdentity},
 	{"version", transport.ErrWireVersion},
-	{"busy", raft.ErrBusy}, // this and those below are for calls only
+	{"busy", raft.ErrBusy}, // this reason and the following ones occur only for calls
 	{"size", raft.ErrTooLarge},
 	{"member", transport.ErrNoMember},
 	{"server", transport.ErrNoServer},

@@ -32,7 +32,7 @@ type Transport struct {
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
-	retries           atomic.Int64 // see retrySoon
+	retries           atomic.Int64 // counts the calls of retrySoon during the current retryPause
 	listenerErr       atomic.Pointer[error]
 
 	ctx    context.Context // canceled by Close

@@ -45,7 +45,8 @@ func (w *watchdog) largeReceivers() []raft.PeerID {
 	return w.receivers
 }
 
-// sendWhole notes a frame for a peer of revision 0, and adds a ping if one is due.
+// sendWhole records a frame that is sent unsplit to a peer of protocol revision 0, and adds a ping to it if one is
+// due.
 func (w *watchdog) sendWhole(f *Outgoing) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

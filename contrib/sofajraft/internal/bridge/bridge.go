@@ -117,7 +117,8 @@ func (b *Bridge) nextNumber() uint64 {
 // messages that have no equivalent in sofa-jraft.
 func (b *Bridge) Send(now time.Duration, addr string, m *raft.Message) {
 	b.now = now
-	if v, ok := m.Body.(*message.RequestVote); !ok || !v.Pre { // a pre-vote names the next term
+	// A pre-vote carries the next term, which the member has not entered yet.
+	if v, ok := m.Body.(*message.RequestVote); !ok || !v.Pre {
 		b.noteTerm(m.Term)
 	}
 	switch body := m.Body.(type) {

@@ -177,8 +177,8 @@ const (
 	maxTermStep = 1 << 24
 )
 
-// acceptLeader records the sender of s as the leader of its term. If the sender can't be that leader, it rejects the call
-// and returns false.
+// acceptLeader records the sender of s as the leader of its term. If the sender can't be that leader, it rejects the
+// call and returns false.
 //
 // Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote
 // is durable, and may forget it. This member must not see the second leader. The rejection carries a higher term,

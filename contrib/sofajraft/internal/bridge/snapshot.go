@@ -83,7 +83,8 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 		})
 		return
 	}
-	if p.failed == last { // the failure is reported only now, so that repeated failures don't become a busy loop
+	// Report an earlier failure only now, so that a follower that always fails does not cause a busy loop.
+	if p.failed == last {
 		p.failed = raft.LogID{}
 		b.deliver(c.to, c.term, &message.InstallSnapshotReply{
 			Last: last, Failed: true, Incarnation: message.ForeignIncarnation,

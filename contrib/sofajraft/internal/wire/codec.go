@@ -151,7 +151,7 @@ func (c *coder) string(n protowire.Number, v *string) {
 	}
 }
 
-// optString leaves out an empty string.
+// optString encodes or decodes an optional string, which is omitted if empty.
 func (c *coder) optString(n protowire.Number, v *string) {
 	if c.decodes && c.parsed(n, protowire.BytesType) {
 		*v = string(c.bytes)
