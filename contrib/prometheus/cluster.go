@@ -19,12 +19,12 @@ func NewClusterCollector(c *cluster.Cluster) prometheus.Collector {
 	s := c.Host().Status()
 	own := prometheus.Labels{"raft_cluster": s.Cluster, "peer": string(s.ID)}
 	d := &descs{own, map[string]*prometheus.Desc{}}
-	d.add(clusterHealthy, "Whether the verdict on the cluster is good (1) or not (0).")
-	d.add(clusterQuorum, "Whether the directory has a quorum (1) or not (0).")
+	d.add(clusterHealthy, "Whether the cluster's health check passes (1) or not (0).")
+	d.add(clusterQuorum, "Whether the directory group has a quorum (1) or not (0).")
 	d.add(clusterSpare, "How many more voters the weakest group can lose.")
 	d.add(clusterProcesses, "Processes of the cluster, by their state.", "state")
 	d.add(clusterGroups, "Groups of the cluster, by their state.", "state")
-	d.add(clusterFinding, "1 for each kind of problem and warning in the verdict.", "kind")
+	d.add(clusterFinding, "1 for each kind of problem and warning in the cluster's health report.", "kind")
 	d.add(clusterPaused, "Whether repair and balancing are paused (1) or not (0).")
 	d.add(clusterMoves, "Moves of replicas and leaders that are under way or planned.")
 	return &clusterCollector{c, d}

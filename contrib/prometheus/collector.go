@@ -70,10 +70,10 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 		"follower")
 	describe(witnessBytes, "Entries that the witness keeps for a full voter. The leader knows too.")
 	describe(witnessLimit, "How much the witness may keep before the group refuses commands.")
-	describe(healthy, "Whether the verdict is good (1) or not (0). A leader judges its group.")
+	describe(healthy, "Whether the health check passes (1) or not (0). On a leader, it covers the whole group.")
 	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
 	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
-	describe(finding, "1 for each problem and warning in the member's verdict.", "member", "kind")
+	describe(finding, "1 for each problem and warning in the member's health report.", "member", "kind")
 	return d
 }
 
@@ -141,7 +141,7 @@ var values = []struct {
 	{"jraft_dropped_messages_total", "Messages that were dropped because there were too many.",
 		prometheus.CounterValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return float64(s.DroppedMessages) }},
-	{"jraft_refused_requests_total", "Requests of other members that these were not allowed.",
+	{"jraft_refused_requests_total", "Requests from other members that were rejected because they were not allowed.",
 		prometheus.CounterValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return float64(s.RefusedRequests) }},
 }
@@ -151,15 +151,15 @@ var durations = []struct {
 	name, help string
 	histogram  func(*node.Metrics) *node.Histogram
 }{
-	{"jraft_sync_duration_seconds", "Writes to the log, including the sync.",
+	{"jraft_sync_duration_seconds", "Duration of a write to the log, including the sync.",
 		func(m *node.Metrics) *node.Histogram { return &m.Sync }},
-	{"jraft_commit_duration_seconds", "Commands of callers on this member, until committed.",
+	{"jraft_commit_duration_seconds", "Time until a command that was submitted on this member is committed.",
 		func(m *node.Metrics) *node.Histogram { return &m.Commit }},
-	{"jraft_apply_duration_seconds", "Batches of entries that the state machine applied.",
+	{"jraft_apply_duration_seconds", "Time that the state machine takes to apply a batch of entries.",
 		func(m *node.Metrics) *node.Histogram { return &m.Apply }},
-	{"jraft_read_duration_seconds", "Reads that had to ask other members, until answered.",
+	{"jraft_read_duration_seconds", "Duration of the reads that had to ask other members.",
 		func(m *node.Metrics) *node.Histogram { return &m.Read }},
-	{"jraft_snapshot_duration_seconds", "Snapshots that the member took.",
+	{"jraft_snapshot_duration_seconds", "Time that the member needs to take a snapshot.",
 		func(m *node.Metrics) *node.Histogram { return &m.Snapshot }},
 }
 

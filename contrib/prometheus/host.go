@@ -19,7 +19,7 @@ func NewHostCollector(h *node.Host) prometheus.Collector {
 	c := &hostCollector{h, newDescs(s.Cluster, "*", s.ID)}
 	c.add(hostGroups, "Groups of the process, by their state.", "state")
 	c.add(hostLeading, "Groups that the process leads.")
-	c.add(hostSleeping, "Groups that sleep.")
+	c.add(hostSleeping, "Groups that are idle, and have stopped their heartbeats.")
 	c.add(hostReady, "Whether the process is ready to serve (1) or not (0).")
 	c.add(hostFindings, "Groups with each problem and warning.", "member", "kind")
 	c.add(hostLag, "For how long the oldest unfinished work has waited for the CPU or the disk.")
