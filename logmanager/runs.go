@@ -59,7 +59,7 @@ func (r runs) validate(base, last raft.LogID) error {
 	}
 	if len(r) == 0 || r[0].First != base.Index+1 || r[0].Term < base.Term ||
 		r[len(r)-1].Term != last.Term {
-		return fmt.Errorf("%w: the terms of the log do not fit its ends", raft.ErrCorrupt)
+		return fmt.Errorf("%w: the stored terms of the log do not match its first and last entries", raft.ErrCorrupt)
 	}
 	for n := 1; n < len(r); n++ {
 		if r[n].First <= r[n-1].First || r[n].Term <= r[n-1].Term || r[n].First > last.Index {

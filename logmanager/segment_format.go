@@ -107,7 +107,7 @@ func (s *segment) readHead(b []byte, who identity, version uint32) error {
 		return wrongOwner(name, found, who)
 	}
 	if n := binary.LittleEndian.Uint64(b[20:]); n != s.number {
-		return corrupt(name, 20, fmt.Sprintf("the head says segment %d", n))
+		return corrupt(name, 20, fmt.Sprintf("the header belongs to segment %d", n))
 	}
 	if n := binary.LittleEndian.Uint64(b[28:]); n != uint64(s.size) {
 		return corrupt(name, 28, fmt.Sprintf("the file has %d bytes, its head says %d", s.size, n))
@@ -155,7 +155,7 @@ func otherVersion(name string, found, known uint32) error {
 func identityIn(name string, b []byte) (identity, error) {
 	c, p := int(b[36]), int(b[37])
 	if c > raft.MaxIDBytes || p > raft.MaxIDBytes {
-		return identity{}, corrupt(name, 36, "the ids are too long")
+		return identity{}, corrupt(name, 36, "the cluster id or peer id in the header is too long")
 	}
 	return identity{string(b[38 : 38+c]), raft.PeerID(b[38+c : 38+c+p])}, nil
 }

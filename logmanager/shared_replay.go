@@ -34,7 +34,7 @@ type sharedBatch struct {
 	seen    Record       // the current record, for Scan, which skips it if Kind is empty
 }
 
-var errBadRecord = errors.New("it is malformed, or does not fit the log before it")
+var errBadRecord = errors.New("the record is malformed, or is inconsistent with the records before it")
 
 // replay applies the records of a batch whose checksum has been verified.
 func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {

@@ -27,7 +27,7 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	}
 	left := w.segment.size - at
 	if int64(n) > left {
-		return nil, corrupt(w.segment.name, at, fmt.Sprintf("need %d bytes, %d are left", n, left))
+		return nil, corrupt(w.segment.name, at, fmt.Sprintf("a read of %d bytes goes beyond the end of the segment, which has %d bytes left", n, left))
 	}
 	want := int(min(left, int64(max(n, w.minRead))))
 	if cap(w.data) < want {

@@ -125,7 +125,7 @@ func (in *installation) HandleReply(request, encoded []byte) error {
 	case err != nil:
 		return in.reject(id, err)
 	case r.chunkID != id:
-		return in.reject(id, fmt.Errorf("snapshot: %w: a reply to another request", raft.ErrCorrupt))
+		return in.reject(id, fmt.Errorf("snapshot: %w: the source replied with a different chunk than was requested", raft.ErrCorrupt))
 	case r.gone:
 		return in.fail(fmt.Errorf("snapshot %v: %w at its source", in.meta.Last, ErrGone))
 	case id.kind == manifestChunk:
@@ -174,7 +174,7 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 	left := r.total - int64(len(in.manifestBytes))
 	if r.total > maxManifest || in.manifestSize > 0 && r.total != in.manifestSize || left <= 0 ||
 		int64(len(r.data)) != min(left, chunkBytes) {
-		return in.reject(id, fmt.Errorf("snapshot: %w: a manifest chunk of the wrong size",
+		return in.reject(id, fmt.Errorf("snapshot: %w: the source sent a manifest chunk of the wrong size",
 			raft.ErrCorrupt))
 	}
 	delete(in.inFlight, id)

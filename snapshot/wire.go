@@ -127,7 +127,7 @@ func decodeReply(b []byte) (r reply, err error) {
 	r.data = b[replyHead:]
 	if rest[0] > statusGone || rest[1] != 0 || r.total < 0 ||
 		int(binary.LittleEndian.Uint32(rest[10:])) != len(r.data) || r.gone && len(r.data) > 0 {
-		return r, fmt.Errorf("snapshot: %w: an inconsistent reply", raft.ErrCorrupt)
+		return r, fmt.Errorf("snapshot: %w: the status or the sizes in a chunk reply are invalid", raft.ErrCorrupt)
 	}
 	return r, nil
 }

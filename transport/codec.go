@@ -173,17 +173,17 @@ func decode(b []byte, known *Registry) (raft.Message, error) {
 // the bytes after it.
 func decodeHead(b []byte) (head, rest []byte, err error) {
 	if len(b) == 0 {
-		return nil, nil, corrupt("message of 0 bytes")
+		return nil, nil, corrupt("the message is empty")
 	}
 	if b[0] != WireVersion {
 		return nil, nil, fmt.Errorf("%w %d, this process uses %d", ErrWireVersion, b[0], WireVersion)
 	}
 	if len(b) < minBytes {
-		return nil, nil, corrupt("message of %d bytes", len(b))
+		return nil, nil, corrupt("message of %d bytes is too short", len(b))
 	}
 	n := int(binary.LittleEndian.Uint32(b[headAt:]))
 	if n < minBytes-crcBytes || n > len(b)-crcBytes {
-		return nil, nil, corrupt("message of %d bytes with a head of %d", len(b), n)
+		return nil, nil, corrupt("message of %d bytes has an invalid header length of %d", len(b), n)
 	}
 	if got, want := raft.Checksum(b[:n]), binary.LittleEndian.Uint32(b[n:]); got != want {
 		return nil, nil, corrupt("message head has checksum %08x, want %08x", got, want)
@@ -212,7 +212,7 @@ func decodeEnvelope(head []byte, known *Registry) (m raft.Message, body []byte, 
 	case m.From == m.To:
 		return raft.Message{}, nil, corrupt("message from %s to itself", m.From)
 	case m.Term >= maxNumber:
-		return raft.Message{}, nil, corrupt("message in term %d", m.Term)
+		return raft.Message{}, nil, corrupt("message has term %d, which is out of range", m.Term)
 	}
 	return m, head[at:], nil
 }

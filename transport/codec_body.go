@@ -282,9 +282,9 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 	case r.bad || len(r.b) > 0:
 		return nil, corrupt("append body of %d bytes is malformed", len(body))
 	case a.Prev.Term > term || (a.Prev.Index == 0 && a.Prev.Term != 0):
-		return nil, corrupt("append after %v in term %d", a.Prev, term)
+		return nil, corrupt("AppendEntries has previous entry %v, which is impossible in term %d", a.Prev, term)
 	case count < 0 || count > len(frames)/raft.MinFrame:
-		return nil, corrupt("append with %d entries in %d bytes", count, len(frames))
+		return nil, corrupt("AppendEntries claims %d entries, but has only %d bytes", count, len(frames))
 	}
 	if count > 0 {
 		a.Entries = make([]raft.Entry, count)
@@ -299,7 +299,7 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 			return nil, fmt.Errorf("entry after %v: %w", last, err)
 		}
 		if e.Index != last.Index+1 || e.Term < last.Term || e.Term > term || e.Index >= maxNumber {
-			return nil, corrupt("entry %v after %v in term %d", e.ID(), last, term)
+			return nil, corrupt("entry %v can't follow entry %v in an AppendEntries of term %d", e.ID(), last, term)
 		}
 		a.Entries[i], last, frames = e, e.ID(), frames[n:]
 	}

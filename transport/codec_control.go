@@ -252,7 +252,7 @@ func decodeReport(body []byte) (raft.Body, error) {
 		return nil, err
 	}
 	if len(w.Digest) != len(message.Sum{}) {
-		return nil, corrupt("digest of %d bytes", len(w.Digest))
+		return nil, corrupt("state digest has the wrong size of %d bytes", len(w.Digest))
 	}
 	if len(w.Labels) == 0 {
 		w.Labels = nil
@@ -274,7 +274,7 @@ func decodeInstallSnapshot(body []byte) (raft.Body, error) {
 		return nil, err
 	}
 	if w.LastIndex == 0 || w.ConfigurationIndex > w.LastIndex || w.Files > maxFiles {
-		return nil, corrupt("snapshot up to %d with %d files, its configuration of %d", w.LastIndex,
+		return nil, corrupt("invalid InstallSnapshot: last index %d, %d files, configuration index %d", w.LastIndex,
 			w.Files, w.ConfigurationIndex)
 	}
 	c, err := raft.DecodeConfiguration(raft.Index(w.ConfigurationIndex), w.Configuration)
@@ -298,7 +298,7 @@ func decodeMap(body []byte, w any, numbers ...*uint64) error {
 
 func decodeMapUpTo(limit int, body []byte, w any, numbers ...*uint64) error {
 	if len(body) == 0 || len(body) > limit {
-		return corrupt("control body of %d bytes", len(body))
+		return corrupt("control message body of %d bytes is empty or too large", len(body))
 	}
 	if c := body[0]; c>>4 != 0x8 && c != 0xde && c != 0xdf {
 		return corrupt("control body starts with %02x, which is not a map", c)
@@ -312,7 +312,7 @@ func decodeMapUpTo(limit int, body []byte, w any, numbers ...*uint64) error {
 	}
 	for _, n := range numbers {
 		if *n >= maxNumber {
-			return corrupt("term or index %d in a control body", *n)
+			return corrupt("term or index %d in a control message is out of range", *n)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func decodeHostHeartbeat(body []byte) (raft.Body, error) {
 		return nil, err
 	}
 	if w.Run == 0 || len(w.Buckets) != 0 && len(w.Buckets) != bucketsBytes {
-		return nil, corrupt("heartbeat of run %d with %d bytes of buckets", w.Run, len(w.Buckets))
+		return nil, corrupt("invalid Host heartbeat: run ID %d, %d bytes of digest buckets", w.Run, len(w.Buckets))
 	}
 	b := &message.HostHeartbeat{
 		Run: w.Run, Seq: w.Seq, Hears: w.Hears, Addr: w.Addr, Interval: time.Duration(w.Interval),

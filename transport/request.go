@@ -126,7 +126,7 @@ func DecodeRequest(b []byte) (Request, error) {
 	case kind > kindRequest+byte(JoinRequest):
 		return Request{}, fmt.Errorf("%w: request of kind %d", ErrUnknownKind, kind-kindRequest)
 	case m.Term != 0 || len(rest) > 0 || len(body) > MaxRequestBytes:
-		return Request{}, corrupt("request of %d bytes, term %d, %d bytes after it", len(body), m.Term,
+		return Request{}, corrupt("invalid request: body of %d bytes, term %d, %d trailing bytes", len(body), m.Term,
 			len(rest))
 	}
 	return Request{Cluster: m.Cluster, Group: m.Group, From: m.From, To: m.To,

@@ -122,7 +122,7 @@ type withoutRestores struct{ LogStore }
 func (s withoutRestores) GetLog(index uint64, l *Log) error {
 	err := s.LogStore.GetLog(index, l)
 	if err == nil && l.Type == logRestore {
-		return errors.New("it belongs to a restore; recover from the snapshot that was being restored")
+		return errors.New("the entry belongs to a restore; recover from the snapshot that was being restored")
 	}
 	return err
 }

@@ -133,7 +133,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 		err = w.close()
 	}
 	if err != nil {
-		return fmt.Errorf("put it into the SnapshotStore: %w", err)
+		return fmt.Errorf("write the backup to the SnapshotStore: %w", err)
 	}
 	// A failure is recorded in m.failed, and retried by lockRestored.
 	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index})

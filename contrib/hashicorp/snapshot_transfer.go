@@ -167,7 +167,7 @@ func (t *transfer) serve(s *snapshotStore, r chunkRequest) ([]byte, error) {
 	_, err := io.ReadFull(t.content, b[at:])
 	if t.next += int64(n); err == nil && t.next >= t.head.Total {
 		if _, end := io.ReadFull(t.content, make([]byte, 1)); end != io.EOF {
-			err = fmt.Errorf("it does not end after its size of %d bytes (error: %v)", t.head.Total, end)
+			err = fmt.Errorf("the snapshot does not end after its declared size of %d bytes (error: %v)", t.head.Total, end)
 		}
 		t.release()
 	}
@@ -265,7 +265,7 @@ func (in *installation) switchToLaterState(description []byte) error {
 	}
 	term, err := optional(in.store.stable.GetUint64([]byte(keyTerm)))
 	if err == nil && m.Term > term {
-		err = fmt.Errorf("%w: the source has one of term %d instead", snapshot.ErrGone, m.Term)
+		err = fmt.Errorf("%w: the source sent a snapshot of term %d, which is later than this member's term", snapshot.ErrGone, m.Term)
 	}
 	if err == nil {
 		in.meta, err = ourMeta(&m, nil)

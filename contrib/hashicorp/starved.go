@@ -65,7 +65,7 @@ func (r *Raft) notePause(late time.Duration) {
 		return
 	}
 	t.ElectionTimeout, t.SuspicionTimeout = needed.ElectionTimeout, needed.SuspicionTimeout
-	r.log.Debug("raft: the timeout follows the pauses of this process", "timeout", t.ElectionTimeout)
+	r.log.Debug("raft: adjusted the election timeout to the scheduling pauses of this process", "timeout", t.ElectionTimeout)
 	_ = r.Node().Tune(t) // Tune fails only if the member has stopped
 }
 

@@ -63,7 +63,7 @@ func loadHardState(s StableStore) (jraft.HardState, error) {
 // term voids the old vote, and the new vote counts only once its term is written, which comes last.
 func saveHardState(s StableStore, old, h jraft.HardState) (err error) {
 	if h.Incarnation != old.Incarnation {
-		return errors.New("the stores of hashicorp/raft can't take another incarnation")
+		return errors.New("can't change this member's incarnation: the stores of hashicorp/raft don't record one")
 	}
 	if h.Lease != old.Lease {
 		err = s.SetUint64([]byte(keyLease), uint64(h.Lease))

@@ -103,7 +103,7 @@ func (c *checker) newestMeta(size int64) ([]byte, error) {
 	}
 	even, odd := order.Uint64(metas[0][48:]), order.Uint64(metas[1][48:])
 	if even+1 != odd && odd+1 != even || c.pageSize < 1024 || size < 4*c.pageSize {
-		return nil, damage("the meta pages are of transactions %d and %d", even, odd)
+		return nil, damage("the meta pages (transactions %d and %d) are inconsistent with each other or with the file size", even, odd)
 	}
 	if even > odd {
 		return metas[0], nil

@@ -149,7 +149,7 @@ func (m *Member) Await(d time.Duration, fits func(Event) bool) (Event, error) {
 			return Event{}, fmt.Errorf("the member at %s has ended; its log is %s", m.Addr,
 				filepath.Join(m.Dir, LogFile))
 		case <-timeout:
-			return Event{}, fmt.Errorf("the member at %s has not told within %v what was awaited; its "+
+			return Event{}, fmt.Errorf("the member at %s did not print the expected event within %v; its "+
 				"log is %s", m.Addr, d, filepath.Join(m.Dir, LogFile))
 		}
 	}

@@ -75,7 +75,7 @@ type Incoming struct {
 // Decode reads a frame of size bytes from r, which must have all of them in memory.
 func (f *Incoming) Decode(r io.Reader, size int) error {
 	if _, err := io.ReadFull(r, f.head[:FrameHeadBytes]); err != nil {
-		return fmt.Errorf("%w: frame of %d bytes", raft.ErrCorrupt, size)
+		return fmt.Errorf("%w: frame of %d bytes is too short for its header", raft.ErrCorrupt, size)
 	}
 	if f.head[0] != FrameVersion {
 		return fmt.Errorf("%w: the frame has version %d, this process uses %d", transport.ErrWireVersion,

@@ -53,7 +53,7 @@ func (s *source) check(welcome Header, addr string) error {
 		return nil
 	}
 	s.wrong = s.offered
-	return fmt.Errorf("the process that answers is that of %.*q", maxAddrBytes, own)
+	return fmt.Errorf("the connection reached another process, which advertises the address %.*q", maxAddrBytes, own)
 }
 
 // origin returns the IP address from which an open connection comes, or nil.

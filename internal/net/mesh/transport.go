@@ -103,7 +103,7 @@ func (t *Transport) Serving() context.Context { return t.serving }
 
 // StopServing ends all incoming streams and calls, because the application has stopped its server.
 func (t *Transport) StopServing() {
-	t.listenerErr.Store(new(errors.New("its server was stopped")))
+	t.listenerErr.Store(new(errors.New("the transport's gRPC server was stopped")))
 	t.stopServing()
 }
 

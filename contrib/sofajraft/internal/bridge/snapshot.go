@@ -28,7 +28,7 @@ func (b *Bridge) serveInstall(s *incomingCall, r *wire.InstallSnapshotRequest) e
 	}
 	for _, old := range b.served {
 		if old.kind == install {
-			b.answer(old, old.respond(b.term, false, &wire.Error{Code: wire.Busy, Text: "asked again"}))
+			b.answer(old, old.respond(b.term, false, &wire.Error{Code: wire.Busy, Text: "a newer InstallSnapshot request has replaced this one"}))
 		}
 	}
 	b.dropAnswered()
