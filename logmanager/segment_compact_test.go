@@ -96,9 +96,9 @@ func TestResetFreesSegments(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// TestGroupKeepsSegments: a segment stays while any group needs it, and is removed when the last of
+// TestSegmentStaysWhileAnyGroupNeedsIt: a segment stays while any group needs it, and is removed when the last of
 // them compacts.
-func TestGroupKeepsSegments(t *testing.T) {
+func TestSegmentStaysWhileAnyGroupNeedsIt(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	s := openMem(t, files)
 	ids := []raft.GroupID{"a", "b", "c", "d", "e"}
@@ -325,9 +325,9 @@ func TestAppendCostIsFlat(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// TestFirstSegmentLeftIsSound: when older segments were removed, a first segment without a valid
+// TestDamagedFirstSegmentIsNotAnEmptyLog: when older segments were removed, a first segment without a valid
 // beginning is damage, never an empty log.
-func TestFirstSegmentLeftIsSound(t *testing.T) {
+func TestDamagedFirstSegmentIsNotAnEmptyLog(t *testing.T) {
 	files := filled(t)
 	s := openMem(t, files)
 	compact(t, s, "a", 30)
@@ -348,9 +348,9 @@ func TestFirstSegmentLeftIsSound(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrCorrupt)
 }
 
-// TestFreshSegmentIsNoBeginning: the log can't begin with a published segment that has no batch
+// TestLogNeverBeginsWithAnEmptySegment: the log can't begin with a published segment that has no batch
 // yet.
-func TestFreshSegmentIsNoBeginning(t *testing.T) {
+func TestLogNeverBeginsWithAnEmptySegment(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	s := openMem(t, files)
 	put(t, s, 1, strings.Repeat("x", 1200), "g")

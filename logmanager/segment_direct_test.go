@@ -33,7 +33,7 @@ func reusingLife(t *testing.T, o logmanager.SegmentOptions) *sharedLife {
 	return l
 }
 
-func TestOldBytesAreNoInterruptedWrite(t *testing.T) {
+func TestReusedFileIsNotReportedAsTornWrite(t *testing.T) {
 	var said bytes.Buffer
 	o := segmentsOf(4096)
 	o.Logger = slog.New(slog.NewTextHandler(&said, nil))

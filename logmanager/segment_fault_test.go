@@ -221,7 +221,7 @@ func TestOwner(t *testing.T) {
 	require.NoError(t, openMem(t, files).Close(), "the lock was released")
 }
 
-func TestSecondHolder(t *testing.T) {
+func TestSecondOpenFailsWhileLocked(t *testing.T) {
 	for _, c := range []struct {
 		files vfs.FS
 		dir   string
@@ -462,10 +462,10 @@ func TestFlipWhileOpen(t *testing.T) {
 	require.Greater(t, refused, 600)
 }
 
-// TestLeftoverIsNotContinued: only the second of two batches of a call has reached the disk. Then
+// TestRemnantOfTornWriteIsNotReplayed: only the second of two batches of a call has reached the disk. Then
 // another batch of the same size takes the place of the first. The old second one would follow it
 // exactly, and must not be read.
-func TestLeftoverIsNotContinued(t *testing.T) {
+func TestRemnantOfTornWriteIsNotReplayed(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	s := openMem(t, files)
 	put(t, s, 1, "1", "a", "b")
@@ -514,9 +514,9 @@ func TestSparesAreRemoved(t *testing.T) {
 	require.Equal(t, before, after)
 }
 
-// TestSealedIsSound: if a segment has a successor, even one without a batch, damage to it never
+// TestDamageInSealedSegmentIsNotATornWrite: if a segment has a successor, even one without a batch, damage to it never
 // counts as an interrupted append.
-func TestSealedIsSound(t *testing.T) {
+func TestDamageInSealedSegmentIsNotATornWrite(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	s := openMem(t, files)
 	put(t, s, 1, strings.Repeat("x", 1200), "g")

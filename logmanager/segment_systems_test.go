@@ -61,7 +61,7 @@ func TestRoomIsUnknownWithoutASize(t *testing.T) {
 	require.Equal(t, int64(math.MaxInt64), s.Room())
 }
 
-func TestFilesOfOthersCostAWarning(t *testing.T) {
+func TestUnknownFilesAreIgnoredWithAWarning(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	require.NoError(t, files.MkdirAll("log/lost+found"))
 	var logged strings.Builder

@@ -52,7 +52,7 @@ func TestDamageCostsOneGroup(t *testing.T) {
 	}
 }
 
-func TestDamageToWhatNobodyNeeds(t *testing.T) {
+func TestDamageToObsoleteEntriesLosesNothing(t *testing.T) {
 	for name, cure := range map[string]func(l *sharedLife){
 		"compacted": func(l *sharedLife) {
 			l.write(logmanager.Write{Group: "hit", Compact: 1})

@@ -48,7 +48,7 @@ func TestOneBusyGroupBesideIdleOnes(t *testing.T) {
 	l.check()
 }
 
-func TestLargeGroupIsAskedBeforeItIsMoved(t *testing.T) {
+func TestLargeGroupIsAskedToSnapshotBeforeItIsMoved(t *testing.T) {
 	l := newSharedLife(t, options())
 	l.write(l.next("small", 10), l.next("large", 400), l.next("larger", 400, 900, 900, 900, 900))
 	for len(l.reclaim()) == 0 {
@@ -130,7 +130,7 @@ func (f countedFile) ReadAt(p []byte, at int64) (int, error) {
 	return f.File.ReadAt(p, at)
 }
 
-func TestGroupsPayForTheirOwnBytes(t *testing.T) {
+func TestReadsSkipTheBytesOfOtherGroups(t *testing.T) {
 	const groups, entries, frame = 100, 20, 100 + raft.MinFrame
 	l := newSharedLife(t, segmentsOf(128<<10))
 	for range entries {

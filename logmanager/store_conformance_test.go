@@ -115,8 +115,8 @@ func TestStoreReadBounds(t *testing.T) {
 	})
 }
 
-// TestStoreKeepsNothing checks that the caller may reuse what it passed to Write.
-func TestStoreKeepsNothing(t *testing.T) {
+// TestStoreDoesNotRetainWriteArguments checks that the caller may reuse what it passed to Write.
+func TestStoreDoesNotRetainWriteArguments(t *testing.T) {
 	forEachStore(t, func(t *testing.T, open opener) {
 		s := opened(t, open)
 		buf := make([]byte, 0, 1000)

@@ -103,9 +103,9 @@ func TestNewTailRejects(t *testing.T) {
 	}
 }
 
-// TestTruncatedWriteProvesNothing is the write-number rule in its simplest form: if entries are
+// TestTruncatedWriteDoesNotMakeReplacementsDurable is the write-number rule in its simplest form: if entries are
 // truncated while their write is in flight, that write does not make their replacements durable.
-func TestTruncatedWriteProvesNothing(t *testing.T) {
+func TestTruncatedWriteDoesNotMakeReplacementsDurable(t *testing.T) {
 	tail, err := logmanager.NewTail(logmanager.Stored{HardState: raft.HardState{Term: 2}},
 		raft.SnapshotMeta{}, 0)
 	require.NoError(t, err)

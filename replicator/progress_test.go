@@ -154,7 +154,7 @@ func TestWindow(t *testing.T) {
 	require.Equal(t, raft.Index(15), p.Next)
 }
 
-func TestAnswerInsideAMessage(t *testing.T) {
+func TestPartialAcknowledgementKeepsMessageInFlight(t *testing.T) {
 	p := replicating(t, 10)
 	send(p, 0, 5, 50)
 	require.True(t, p.Accepted(0, 12), "the disk has the first two")

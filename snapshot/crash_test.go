@@ -208,9 +208,9 @@ func TestCrashAnywhere(t *testing.T) {
 	}
 }
 
-// TestSeenStays: a snapshot that a store has found when it was opened survives a power loss, even
+// TestSnapshotFoundByOpenSurvivesPowerLoss: a snapshot that a store has found when it was opened survives a power loss, even
 // if its writer was killed before it synced the name.
-func TestSeenStays(t *testing.T) {
+func TestSnapshotFoundByOpenSurvivesPowerLoss(t *testing.T) {
 	l := newLife(t)
 	seen := 0
 	for n := range 40 {

@@ -272,9 +272,9 @@ func TestWrongChecksums(t *testing.T) {
 	require.Len(t, install(t, from, to, meta, nil), 1, "the rest comes from another source")
 }
 
-// TestLies: replies and manifests with invalid content are rejected although their own checksums
+// TestInvalidRepliesWithValidChecksumsAreRejected: replies and manifests with invalid content are rejected although their own checksums
 // are right.
-func TestLies(t *testing.T) {
+func TestInvalidRepliesWithValidChecksumsAreRejected(t *testing.T) {
 	files := mem(1)
 	from, to := open(t, files, "from"), open(t, files, "to")
 	meta := mustSave(t, files, from, at(1), state{"": noise(1, 20)})

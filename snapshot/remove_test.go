@@ -82,9 +82,9 @@ func TestFilesOfOthersAreLeftAlone(t *testing.T) {
 	}
 }
 
-// TestFileInUseKeepsOnlyItself: on Windows, a state machine that has a linked file open keeps it
+// TestOpenFileBlocksRemovalOfOnlyItsSnapshot: on Windows, a state machine that has a linked file open keeps it
 // from being removed.
-func TestFileInUseKeepsOnlyItself(t *testing.T) {
+func TestOpenFileBlocksRemovalOfOnlyItsSnapshot(t *testing.T) {
 	files := mem(1)
 	s := open(t, files, "s")
 	for i := 1; i <= 4; i++ {

@@ -467,9 +467,9 @@ func TestUnreadable(t *testing.T) {
 	older(s)
 }
 
-// TestPassingError: an error that does not repeat does not count as damage. The snapshot stays the
+// TestTransientErrorIsNotDamage: an error that does not repeat does not count as damage. The snapshot stays the
 // newest, and the returned error says what happened.
-func TestPassingError(t *testing.T) {
+func TestTransientErrorIsNotDamage(t *testing.T) {
 	for _, op := range []vfs.Op{vfs.OpRead, vfs.OpOpen, vfs.OpList} {
 		for n := 1; ; n++ {
 			files := mem(1)

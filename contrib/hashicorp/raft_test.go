@@ -47,7 +47,7 @@ func (nativeList) Apply(jraft.Entry) any                { return nil }
 func (nativeList) Snapshot() (fsm.Saver, error)         { return fsm.Bytes(nil), nil }
 func (n nativeList) Restore(r fsm.SnapshotReader) error { return n.state.Restore(io.NopCloser(r)) }
 
-func TestBackupFoundsAGroupWithoutTheLimits(t *testing.T) {
+func TestBackupCanBeImportedIntoANativeGroup(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		a, state := g.found(1), &list{}
 		g.write(a, "x")
@@ -80,7 +80,7 @@ func TestAdminServesTheNode(t *testing.T) {
 	})
 }
 
-func TestNodeKeepsTheWayBackOpen(t *testing.T) {
+func TestNodeRejectsWhatHashicorpCannotRead(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		g.found(3)
 		for _, m := range g.members {
@@ -92,7 +92,7 @@ func TestNodeKeepsTheWayBackOpen(t *testing.T) {
 	})
 }
 
-func TestSnapshotKeepsWhatTheirFormatLacks(t *testing.T) {
+func TestSnapshotPreservesPriorities(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		a := g.found(1)
 		_, err := a.node().ChangePeers(g.Context(), node.SetPriority(jraft.PeerID(a.ID), 7))

@@ -41,7 +41,7 @@ func TestRestoreEndsWithTheLeadership(t *testing.T) {
 	}
 }
 
-func TestRestoreReportsWhenTheWayBackIsClosed(t *testing.T) {
+func TestRestoreWarnsAgainstSwitchingBack(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		a, log := g.found(1), &strings.Builder{}
 		a.config.LogOutput, a.config.LogLevel = log, "warn"

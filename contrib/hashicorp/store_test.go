@@ -63,7 +63,7 @@ func TestVoteIsSafeAfterEachKey(t *testing.T) {
 		[]jraft.HardState{state(4, theirCandidate), state(5, ""), state(5, ""), state(5, "c")}, states)
 }
 
-func TestLoadPassesOverWhatAnInstallHasLeft(t *testing.T) {
+func TestLoadSkipsStaleEntriesLeftByAnInstall(t *testing.T) {
 	for name, c := range map[string]struct {
 		terms      []uint64 // from index 1 on; 0: no entry. The snapshot ends with 3/4
 		base, last jraft.Index
@@ -177,7 +177,7 @@ func FuzzEntry(f *testing.F) {
 }
 
 // hashicorp/raft writes the term of a vote before its candidate, and may crash in between.
-func TestHalfAVoteOfTheirsDoesNotRenewOneOfOurs(t *testing.T) {
+func TestPartialHashicorpVoteDoesNotReviveOldVote(t *testing.T) {
 	s := NewInmemStore()
 	require.NoError(t, saveHardState(s, jraft.HardState{}, jraft.HardState{Term: 5, Vote: "c"}))
 	require.NoError(t, s.SetUint64([]byte("CurrentTerm"), 6))

@@ -45,7 +45,7 @@ func TestListIsBounded(t *testing.T) {
 	require.LessOrEqual(t, len(lines(t, &l)), sliceBytes/lineBytes+1)
 }
 
-func TestNothingTakesNoPlace(t *testing.T) {
+func TestNilAndEmptyValuesAddNoSpans(t *testing.T) {
 	var l List
 	Add[int](&l, nil)
 	Add(&l, new(struct{}))

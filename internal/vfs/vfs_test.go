@@ -243,7 +243,7 @@ func durable(t *testing.T, m *vfs.Mem, name, text string) vfs.File {
 	return f
 }
 
-func TestCrashKeepsWhatItSays(t *testing.T) {
+func TestCrashKeepsNoneOrAllUnsyncedData(t *testing.T) {
 	for _, c := range []struct {
 		keep vfs.Keep
 		want string
@@ -457,8 +457,8 @@ func TestLimits(t *testing.T) {
 	require.Zero(t, m.OpenFiles())
 }
 
-// TestPrivate: other users can't read the files, and symbolic links are not followed.
-func TestPrivate(t *testing.T) {
+// TestFilesArePrivateToTheUser: other users can't read the files, and symbolic links are not followed.
+func TestFilesArePrivateToTheUser(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "home")
 	files := vfs.OS()
 	require.NoError(t, files.MkdirAll(dir))

@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// TestCompactDeletesByAndBy: a large compaction takes effect at once, and later writes delete the
+// TestCompactionDeletesIncrementally: a large compaction takes effect at once, and later writes delete the
 // rest of the entries.
-func TestCompactDeletesByAndBy(t *testing.T) {
+func TestCompactionDeletesIncrementally(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	o := boltlog.Options{Cluster: "c", Peer: "p"}
 	s, err := boltlog.Open(path, o)

@@ -122,9 +122,9 @@ func (d *damaged) look(t *testing.T) (err error) {
 	return d.load(t, &s, 0)
 }
 
-// TestEveryBit: a flipped bit anywhere in the file of a closed log is found, or does not matter.
+// TestEveryBitFlipIsDetectedOrHarmless: a flipped bit anywhere in the file of a closed log is found, or does not matter.
 // Nothing panics, and no entry, vote or group is lost without an error.
-func TestEveryBit(t *testing.T) {
+func TestEveryBitFlipIsDetectedOrHarmless(t *testing.T) {
 	slow.Test(t)
 	d := newDamaged(t)
 	f, err := os.OpenFile(d.path, os.O_RDWR, 0)
@@ -168,8 +168,8 @@ func TestEveryBit(t *testing.T) {
 	require.Positive(t, content)
 }
 
-// TestWriteOn: a log with damage that does not matter can be used further.
-func TestWriteOn(t *testing.T) {
+// TestWritesContinueAfterHarmlessDamage: a log with damage that does not matter can be used further.
+func TestWritesContinueAfterHarmlessDamage(t *testing.T) {
 	slow.Test(t)
 	d := newDamaged(t)
 	for i := 0; i < 8*len(d.whole); i += 8*len(d.whole)/60 + 1 {

@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-func TestPiecesMakeTheFrameAgain(t *testing.T) {
+func TestPiecesAreReassembled(t *testing.T) {
 	overhead := mesh.FrameHeadBytes + lengthBytes + transport.EncodedBytes(&meshtest.Bulk(0)[0])
 	largest := mesh.MaxFrameBytes(1 << 20)
 	for _, size := range []int{pieceBytes + 1, 2*pieceBytes - 1, 2 * pieceBytes, largest} {

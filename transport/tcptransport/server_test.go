@@ -97,7 +97,7 @@ func requests(t testing.TB, calls ...uint32) (b []byte) {
 	return b
 }
 
-func TestWrongClientsAreToldAndClosed(t *testing.T) {
+func TestInvalidClientsAreRejectedAndClosed(t *testing.T) {
 	const second = time.Second
 	huge := func(kind byte) []byte { return head{kind, 1, math.MaxUint32}.append(nil) }
 	for name, c := range map[string]struct {

@@ -17,7 +17,7 @@ const day = certstest.Day
 
 func file(text string) File { return File{"f.pem", []byte(text)} }
 
-func TestFilesAsSaved(t *testing.T) {
+func TestPEMFilesSurviveEditorReformatting(t *testing.T) {
 	root := certstest.Authority(t, nil, day)
 	own := certstest.Member(t, root, "n1")
 	lineEnd := func(end string) func(string) string {

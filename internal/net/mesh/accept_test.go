@@ -48,7 +48,7 @@ func afterErrors(t *testing.T, via carrier, errs ...error) (hears bool, err erro
 	return len(in.Messages()) > 0, b.ListenerError()
 }
 
-func TestAcceptErrorThatPasses(t *testing.T) {
+func TestAcceptIsRetriedAfterTemporaryErrors(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
 		bubble.Test(t, func(t *testing.T) {
 			hears, err := afterErrors(t, via, syscall.EMFILE, syscall.ENOBUFS, syscall.ENOMEM,
@@ -59,7 +59,7 @@ func TestAcceptErrorThatPasses(t *testing.T) {
 	})
 }
 
-func TestListenerThatIsGone(t *testing.T) {
+func TestPermanentAcceptErrorIsReported(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
 		for _, cause := range []error{net.ErrClosed, syscall.EINVAL, syscall.EBADF, errors.New("mux")} {
 			bubble.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ type notedActor struct {
 func (a *notedActor) Receive([]raft.Message)       { a.acted = append(a.acted, false) }
 func (a *notedActor) ReceiveAndAct([]raft.Message) { a.acted = append(a.acted, true) }
 
-func TestOnlyALoneGroupActsInTheStreamsGoroutine(t *testing.T) {
+func TestInlineDeliveryStopsWithASecondGroup(t *testing.T) {
 	var mesh Transport
 	var a notedActor
 	mesh.wrapHandler("a", &a).Receive(nil)

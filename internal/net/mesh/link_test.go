@@ -47,7 +47,7 @@ func (e *end) failures() uint64 { return e.Stats().Peers[wanAddr("B")].Failures 
 
 var newest = mesh.WithRevision(envelope.Newest)
 
-func TestResetIsNoDeath(t *testing.T) {
+func TestResetOfALivePeerIsNotReportedAsBroken(t *testing.T) {
 	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		_, b := w.link(peer, newest)
@@ -68,7 +68,7 @@ func TestDeathBehindAProxyIsReportedAfterOneRoundTrip(t *testing.T) {
 	})
 }
 
-func TestResetAndThenSilenceIsDeath(t *testing.T) {
+func TestResetOfASilentPeerIsReportedAsBroken(t *testing.T) {
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		_, b := w.link(peer, newest)
 		w.Hold("A", "B")
@@ -112,7 +112,7 @@ func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
 	})
 }
 
-func TestBytesThatMoveAreProgress(t *testing.T) {
+func TestSlowLargeMessagesReportProgress(t *testing.T) {
 	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		a, b := w.link(newest, peer)
@@ -158,7 +158,7 @@ func TestOneMessageMayTakeMinutes(t *testing.T) {
 }
 
 // As on a path that drops large packets: each new connection works until it has to carry one.
-func TestLargeFramesThatNeverArriveAreNoProgress(t *testing.T) {
+func TestLostLargeFramesReportNoProgress(t *testing.T) {
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		a, _ := w.link(newest, peer)
 		for range 2 {

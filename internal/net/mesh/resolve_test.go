@@ -32,7 +32,7 @@ func (s NameServer) Option(o *Options) {
 
 func loopback(last byte) []net.IPAddr { return []net.IPAddr{{IP: net.IPv4(127, 0, 0, last)}} }
 
-func TestWhichAddressesServe(t *testing.T) {
+func TestResolverReturnsNewestKnownAddresses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := make(NameServer, 1)
 		tr := withoutCarrier(t)

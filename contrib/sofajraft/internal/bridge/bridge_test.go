@@ -134,7 +134,7 @@ func TestHeartbeatNamesWhatWasAcknowledged(t *testing.T) {
 }
 
 // A follower of sofa-jraft that gets such an entry takes no others until the connection is closed.
-func TestEntryThatJavaCannotReadDoesNotLeave(t *testing.T) {
+func TestUntranslatableEntryIsNotSent(t *testing.T) {
 	s := newSide(t)
 	out := s.says("java_1", 2, &message.AppendEntries{Entries: []raft.Entry{
 		{Term: 2, Index: 1, Kind: raft.EntrySession},
@@ -167,7 +167,7 @@ func TestSilenceIsARefusedVote(t *testing.T) {
 	require.Less(t, s.now, time.Second/2)
 }
 
-func TestSnapshotIsNamedWhileItsLeaderIsHeard(t *testing.T) {
+func TestSnapshotIsAnnouncedOnlyWithLeaderHeartbeats(t *testing.T) {
 	s := newSide(t)
 	s.Serve(s.now, 1, &wire.InstallSnapshotRequest{
 		Group: "g", Server: "java1:1", Peer: "go:1", Term: 2,
