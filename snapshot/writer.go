@@ -286,11 +286,11 @@ func (w *writer) Abort() {
 	}
 	if w.stream != nil {
 		if err := w.stream.file.Close(); err != nil {
-			w.store.o.Logger.Debug("snapshot: can't close the stream of an aborted one", "error", err)
+			w.store.o.Logger.Debug("snapshot: can't close the state file of an aborted snapshot", "error", err)
 		}
 	}
 	if err := w.store.removeTree(w.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		w.store.o.Logger.Debug("snapshot: can't remove an aborted one", "dir", w.dir, "error", err)
+		w.store.o.Logger.Debug("snapshot: can't remove the directory of an aborted snapshot", "dir", w.dir, "error", err)
 	}
 	w.end()
 }
