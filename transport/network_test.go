@@ -234,7 +234,7 @@ type broken struct {
 
 func (h *broken) StreamBroken(from raft.PeerID) { h.from = append(h.from, from) }
 
-func TestNetworkTellsOfBrokenStreams(t *testing.T) {
+func TestNetworkReportsBrokenStreams(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n, h := NewNetwork(9), &broken{}
 		b := n.Transport("b")

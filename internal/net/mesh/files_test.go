@@ -144,7 +144,7 @@ func TestExpiringCertificateIsReported(t *testing.T) {
 	})
 }
 
-func TestARenewalIsNoticedBeforeTheNextRoutineLook(t *testing.T) {
+func TestExpiryWarningClearsSoonAfterRenewal(t *testing.T) {
 	inMemory(t, func(t *testing.T, via carrier) {
 		ca, own := meshtest.NewAuthority(t), newFiles(t)
 		own.write(t, meshtest.Issue(t, &ca, time.Now().Add(-time.Minute), "raft://c/A"), &ca)

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-func TestOnlyAJoinRequestIsForAnybody(t *testing.T) {
+func TestOnlyJoinRequestsMayOmitTheReceiver(t *testing.T) {
 	inMemory(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local, mesh.WithTLS(meshtest.TLS(t, "c", "B").Both()))
 		meshtest.Serving(t, b, func(_ context.Context, r *transport.Request) ([]byte, error) {

@@ -38,7 +38,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 	})
 }
 
-func TestOneWrongByteIsEnough(t *testing.T) {
+func TestConnectionIsClosedAtFirstWrongByte(t *testing.T) {
 	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local)

@@ -123,7 +123,7 @@ func TestAuthorityThatExpiresFirstIsReported(t *testing.T) {
 	})
 }
 
-func TestUnreadableBlockStopsOnlyWhoNeedsIt(t *testing.T) {
+func TestUnreadablePEMBlockIsSkippedUnlessNeeded(t *testing.T) {
 	inMemory(t, func(t *testing.T, via carrier) {
 		root, other := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
 		cutOff, own := other.PEM[:200]+"\n", newFiles(t)

@@ -23,7 +23,7 @@ import (
 	"github.com/jraft-go/jraft/transport/transporttest"
 )
 
-func TestKeepsTheContract(t *testing.T) {
+func TestTransportConformance(t *testing.T) {
 	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var opened sync.Map
