@@ -25,9 +25,11 @@ var mayPanic = allowance{
 	"service/reply.go:Error":            "a mistake in the program, found when it starts",
 	"typed/app.go:New":                  "a mistake in the program, found when it starts",
 	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
-	"typed/actor.go:Background":         "a mistake in the program, found when it starts",
+	"typed/background.go:Background":    "a mistake in the program, found when it starts",
 	"typed/feed.go:Feed":                "a mistake in the program, found when it starts",
 	"typed/feed.go:FeedOf.Deliver":      "a mistake in the program, found when it starts",
+	"typed/feed.go:FeedOf.WithDelivery": "a mistake in a test, found when it starts",
+	"typed/log.go:Log.Rewrite":          "it says so; the command must not go on without its events",
 	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
 	"typed/internal/pack/table.go:must": "Map.Set says so; the command must not go on",
 
