@@ -33,6 +33,8 @@ type localCopy struct {
 
 	current atomic.Bool   // the copy has been up to date since the process has started
 	version atomic.Uint32 // of the directory, as far as the member has applied
+	// keysMayExpire is true while all processes have [expiringKeysLabel].
+	keysMayExpire atomic.Bool
 
 	mu      sync.RWMutex
 	applied *directory.State
@@ -249,7 +251,10 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 }
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
-func (d *localCopy) OnConfiguration(c raft.Configuration) { d.version.Store(c.Version) }
+func (d *localCopy) OnConfiguration(c raft.Configuration) {
+	d.version.Store(c.Version)
+	d.keysMayExpire.Store(allUnderstandExpiringKeys(&c))
+}
 
 // Snapshot implements [fsm.StateMachine].
 func (d *localCopy) Snapshot() (fsm.Saver, error) { return imageSaver{d.applied.Image()}, nil }

@@ -39,6 +39,8 @@ func (c *Cluster) launchDirectory() error {
 	}
 	if o.HoldVersion {
 		c.dir.HoldVersion()
+	} else {
+		labels = withFeatures(h.ID, labels)
 	}
 	var member atomic.Pointer[node.Node]
 	pilot, err := autopilot.Launch(c.life, node.Options{

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/jraft-go/jraft/typed"
 )
@@ -19,13 +20,28 @@ import (
 // The key may be in quotes, as the IETF's draft has it, or bare: "k1" and k1 are the same. In the
 // empty scope, a bare key is the same as typed.Key of the header. Whoever changes the scope or the
 // form of keys in a running service has the retries that cross that upgrade applied again.
+//
+// If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey].
 func Key(r *http.Request, scope string) typed.DoOption {
 	key := requestKey(r)
-	if key == "" || scope == "" {
-		return typed.Key(key)
+	if key != "" && scope != "" {
+		key = scope + "\x00" + key // net/http lets no header contain that byte
 	}
-	return typed.Key(scope + "\x00" + key) // net/http lets no header contain that byte
+	var expires time.Time
+	if date := r.Header.Get(expiresHeader); date != "" {
+		expires, _ = http.ParseTime(date) // without a valid date the key is only kept longer
+	}
+	return typed.ExpiringKey(key, expires)
 }
+
+// These headers accompany Idempotency-Key. docs/internals/FORMAT.md describes them.
+const (
+	expiresHeader = "Idempotency-Expires"
+	retryHeader   = "Idempotency-Retry"
+)
+
+// isRetry reports whether the client says that an earlier attempt of a write may have been applied.
+func isRetry(r *http.Request) bool { return r.Header.Get(retryHeader) != "" && isWriteWithKey(r) }
 
 // requestKey returns the idempotency key of a request, or "" if it has none.
 func requestKey(r *http.Request) string {

@@ -26,7 +26,7 @@ import (
 //	409  the command or query has itself returned the error, or a session has expired
 //	410  a feed can't continue from the cursor
 //	413  the request or the command is too large
-//	422  another request has run with the idempotency key
+//	422  the idempotency key belongs to another request, has expired, or is ignored by the route
 //	501  the command needs a version that not all members run yet
 //	503  this attempt has changed nothing, and the request may be repeated on any member after Retry-After
 //	504  the write may have happened: repeat it only with the same idempotency key
@@ -113,6 +113,9 @@ func fail(w http.ResponseWriter, err error) {
 		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
+	if expired, ok := errors.AsType[bridge.KeyExpired](err); ok { // so that the client can correct its clock
+		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
+	}
 	f := failure{err.Error(), changed, next}
 	if errors.Is(err, bridge.ErrKeyUnchecked) || answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused) {
 		f.allowForEarlierAttempt()
@@ -152,6 +155,11 @@ func classify(err error) (status int, changed, next string) {
 		// An earlier release may have made another command of this very request.
 		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
 			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
+	case errors.As(err, new(bridge.KeyExpired)):
+		return http.StatusUnprocessableEntity, "maybe", "don't repeat the request: read the state, and compare the clocks"
+	case errors.Is(err, bridge.ErrKeyIgnored):
+		return http.StatusUnprocessableEntity, "maybe", "don't repeat the request: read the state, and let the route pass " +
+			"service.Key to its commands"
 	case errors.Is(err, raft.ErrSessionExpired):
 		return http.StatusConflict, changed, "begin another session"
 	case outcome == raft.NotAppended:

@@ -176,6 +176,8 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	switch h, metrics := s.admin.Load(), s.metrics.Load(); {
 	case metrics != nil && r.URL.Path == metricsPath:
 		(*metrics).ServeHTTP(w, r)
+	case isRetry(r): // the admin routes have no keys
+		fail(w, bridge.ErrKeyIgnored)
 	case h != nil:
 		(*h).ServeHTTP(w, r)
 	case r.URL.Path == adminPath+"/healthz":
@@ -199,6 +201,9 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	ends := &streamEnds{request: r.Context(), server: s.streams, response: w}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
+	if isRetry(r) {
+		ctx = bridge.WithRetry(ctx)
+	}
 	r = r.WithContext(ctx)
 	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,

@@ -80,12 +80,23 @@ func (c *CommandOf[A, R]) do(ctx context.Context, to Target, arg A, o DoOption) 
 	if o.key != "" {
 		return c.doOnce(ctx, to, cmd, o)
 	}
+	if bridge.IsRetry(ctx) {
+		return zero, applying.fail(c.method, raft.Unknown, "%w", bridge.ErrKeyIgnored)
+	}
 	return c.attempt(ctx, to, cmd, o)
 }
 
 func (c *CommandOf[A, R]) attempt(
 	ctx context.Context, to Target, cmd []byte, o DoOption,
 ) (R, error) {
+	if o.expires != 0 {
+		return c.attemptExpiring(ctx, to, cmd, o)
+	}
+	return c.send(ctx, to, cmd, o)
+}
+
+// send proposes the encoded command once.
+func (c *CommandOf[A, R]) send(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
 	var gate []node.ApplyOption
 	if c.method.since > 0 {
 		gate = append(gate, node.NeedsVersion(c.method.since))

@@ -5,15 +5,18 @@ import (
 	"log/slog"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
 // DoOption is an option of [CommandOf.Do].
 type DoOption struct {
-	key   string
-	term  raft.Term
-	index *raft.Index
+	key string
+	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
+	expires int64
+	term    raft.Term
+	index   *raft.Index
 }
 
 // Key makes sure that a command is applied once, however often and on whatever member it is called
@@ -35,6 +38,24 @@ func Key(key string) DoOption {
 
 var warnedOfKey atomic.Bool
 
+// ExpiringKey is [Key] for a caller that stops retrying by a certain time. The group forgets the key soon after that
+// time instead of after an hour, and so has room for many more such keys each second. All attempts must have the same
+// expiry. service.Key returns this option for the requests of package client.
+//
+// The expiry is compared with the time of the log. A command that arrives later, and whose key is no longer known, does
+// not run. It fails with the outcome raft.Unknown, because an earlier attempt may have run. So a wrong clock or a delay
+// can make a command fail, but never makes it run twice.
+//
+// The key is an ordinary [Key] if the expiry is zero or about an hour away or more, while a member runs a release of
+// this library that lacks this option, and in [CommandOf.Encode].
+func ExpiringKey(key string, expires time.Time) DoOption {
+	o := Key(key)
+	if key != "" && !expires.IsZero() {
+		o.expires = max(expires.UnixMilli(), 1)
+	}
+	return o
+}
+
 // ExpectTerm rejects the command with raft.ErrTermChanged unless it is appended to the log in that
 // term, as node.ExpectTerm does. Use it for what a function of node.Node.WhileLeading has decided.
 func ExpectTerm(t raft.Term) DoOption { return DoOption{term: t} }
@@ -52,7 +73,10 @@ func IndexTo(index *raft.Index) DoOption { return DoOption{index: index} }
 // merged returns the options of a call as one. A later one replaces an earlier one of its kind.
 func merged(opts []DoOption) (all DoOption) {
 	for _, o := range opts {
-		all = DoOption{cmp.Or(o.key, all.key), cmp.Or(o.term, all.term), cmp.Or(o.index, all.index)}
+		if o.key != "" {
+			all.key, all.expires = o.key, o.expires
+		}
+		all.term, all.index = cmp.Or(o.term, all.term), cmp.Or(o.index, all.index)
 	}
 	return all
 }

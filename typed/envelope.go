@@ -19,6 +19,7 @@ const (
 	flagOwnCodec    = 1 << 0
 	flagKey         = 1 << 1             // of a command
 	flagAtomic      = 1 << 2             // of a command
+	flagExpiry      = 1 << 3             // of a command with an [ExpiringKey], and of a snapshot of a group that has had one
 	flagOwnSnapshot = 1 << 1             // of a snapshot
 	flagStaged      = 1 << 2             // of a snapshot, see bridge.Staged
 	flagHeld        = format.TypedHeld   // of a snapshot
@@ -35,6 +36,11 @@ type envelope struct {
 	key      hash   // if keyed
 	limits   limits // likewise
 	arg      []byte
+
+	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
+	expires int64
+	// expiryOmitted says that the caller's key has an expiry, which was left out for the sake of older members.
+	expiryOmitted bool
 }
 
 // hash is half of a SHA-256.
@@ -60,13 +66,22 @@ func flag(set bool, bit byte) byte {
 
 func (c *envelope) append(b []byte) []byte {
 	b = append(b, commandMagic...)
-	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic))
-	b = appendBytes(binary.AppendUvarint(b, c.since), c.name)
+	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
+		flag(c.expires != 0, flagExpiry))
+	b = binary.AppendUvarint(b, c.since)
+	if c.expiryOmitted { // older members refuse unknown flags, but read a varint with a needless zero like any other
+		b[len(b)-1] |= 0x80
+		b = append(b, 0)
+	}
+	b = appendBytes(b, c.name)
 	if c.keyed {
 		b = append(b, c.key[:]...)
 		for _, n := range [...]uint64{c.limits.keep, c.limits.keys, c.limits.resultBytes} {
 			b = binary.AppendUvarint(b, n)
 		}
+	}
+	if c.expires != 0 {
+		b = binary.AppendUvarint(b, uint64(c.expires))
 	}
 	return append(b, c.arg...)
 }
@@ -77,19 +92,28 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 		return c, errors.New("it was not made by package typed")
 	}
 	flags := rest[1]
-	if err := checkFormat(rest[0], flags&^flagAtomic); err != nil {
+	if err := checkFormat(rest[0], flags&^(flagAtomic|flagExpiry)); err != nil {
 		return c, err
 	}
 	r := fields{rest: rest[2:]}
 	c.ownCodec, c.keyed = flags&flagOwnCodec != 0, flags&flagKey != 0
 	c.atomic = flags&flagAtomic != 0
-	c.since, c.name = r.number(), r.bytes()
+	c.since = r.number()
+	since := rest[2 : len(rest)-len(r.rest)]
+	c.expiryOmitted = c.keyed && len(since) > 1 && since[len(since)-1] == 0
+	c.name = r.bytes()
 	if c.keyed {
 		copy(c.key[:], r.take(uint64(len(c.key))))
 		c.limits = limits{r.number(), r.number(), r.number()}
 	}
+	if flags&flagExpiry != 0 {
+		c.expires = int64(r.number())
+	}
 	if c.arg = r.rest; r.short {
 		return c, errors.New("it is cut short")
+	}
+	if flags&flagExpiry != 0 && (!c.keyed || c.expires <= 0 || c.expiryOmitted) {
+		return c, errors.New("the expiry of its key is invalid")
 	}
 	return c, nil
 }

@@ -108,7 +108,13 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		if err := m.admit(&c); err != nil {
 			return err
 		}
+		if c.expires != 0 && !m.admitsExpiry() {
+			return errOldMembers
+		}
 		s := all.find(data)
+		if c.expires != 0 && !s.knowsControl() {
+			return errNoExpiry // the member was rolled back, and has only just said so
+		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}

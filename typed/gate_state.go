@@ -101,6 +101,8 @@ func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents
 // The state is nil if it has saved itself.
 func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
+	case flags&flagExpiry != 0 && !s.knowsControl():
+		return errNoExpiry
 	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
 		return errors.New("its state has no method Restore")
 	case flags&flagOwnSnapshot != 0:

@@ -91,14 +91,23 @@ func (t *keyTable) dropReplies(tooMany func() bool) {
 	}
 }
 
-// answer returns the reply to a command that must not be applied, or nil.
-func (t *keyTable) answer(r keyRecord, l limits) []byte {
-	if reply := t.recall(r.key, r.command); reply != nil || uint64(len(t.records)) < l.keys {
-		return reply
+// refuseIfFull returns the reply to a command with a new key for which the table has no room, or nil.
+func (t *keyTable) refuseIfFull(now int64, l limits) []byte {
+	if uint64(len(t.records)) < l.keys {
+		return nil
 	}
-	wait := time.Duration(max(t.fewerAt(l.keys)-r.at, 0)) * time.Millisecond
+	wait := time.Duration(max(t.fewerAt(l.keys)-now, 0)) * time.Millisecond
 	return textReply(replyFull, "the group has %d keys of the last %v: change typed.KeyLimits, or%s%v",
 		len(t.records), l.keepFor(), beforeWait, wait)
+}
+
+// find returns the record of a key, if the table has one.
+func (t *keyTable) find(key hash) (r keyRecord, known bool) {
+	number, known := t.numbers[key]
+	if !known || number < t.first {
+		return r, false
+	}
+	return t.records[number-t.first], true
 }
 
 // recall returns the reply to a command whose key is known, and otherwise nil.

@@ -5,13 +5,20 @@ import (
 	"time"
 )
 
-// keyPressure tells the verdict how full a [keyTable] is. It holds times instead of a count,
+// keyPressure tells the verdict how full a [keyStore] is. It holds times instead of a count,
 // because only a command forgets keys, and a warning must also end in a group that gets none.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
-func (p *keyPressure) note(t *keyTable, l limits) {
-	p.high.Store(t.fewerAt(l.keys - l.keys/4))
-	p.full.Store(t.fewerAt(l.keys))
+func (p *keyPressure) note(s *keyStore, l limits) {
+	fewerAt := func(n uint64) int64 { return max(s.ordinary.fewerAt(n), s.fewerExpiringAt(n)) }
+	p.high.Store(fewerAt(l.keys - l.keys/4))
+	p.full.Store(fewerAt(l.keys))
+}
+
+// keysChanged publishes the facts about the keys that are read without the machine's lock.
+func (m *machine) keysChanged() {
+	m.pressure.note(&m.keys, m.app.limits)
+	m.usesExpiry.Store(m.keys.usesExpiry)
 }
 
 // KeyPressure implements bridge.KeyKeeper. The limit is that of this program's commands.

@@ -58,7 +58,10 @@ func TestTheTableOfKeysDoesWhatTheFormatSays(t *testing.T) {
 
 			table.keep = l.keep
 			table.expire(now)
-			reply := table.answer(r, l)
+			reply := table.recall(r.key, r.command)
+			if reply == nil {
+				reply = table.refuseIfFull(now, l)
+			}
 			if reply == nil {
 				table.add(r, result)
 				table.trim(l)

@@ -28,7 +28,7 @@ type machine struct {
 
 	mu          sync.RWMutex
 	state       any // points to a value of app.state.goType
-	keys        keyTable
+	keys        keyStore
 	latest      time.Time  // of the last command
 	latestIndex raft.Index // of the last command
 	torn        bool       // a command has panicked, and may have changed a part of the state
@@ -39,6 +39,9 @@ type machine struct {
 	savepoint savepoint
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
+
+	// usesExpiry is a copy of keys.usesExpiry for the gate, which can't wait for the lock.
+	usesExpiry atomic.Bool
 
 	pressure keyPressure
 	comparer comparer
@@ -115,7 +118,7 @@ func (m *machine) ApplyBatch(b *fsm.Batch) error {
 	}
 	m.torn = false
 	m.app.state.setReadOnly(m.state, true)
-	m.pressure.note(&m.keys, m.app.limits)
+	m.keysChanged()
 	m.inspectEarly(len(b.Entries))
 	m.feedsChanged(m.state)
 	return nil
@@ -132,16 +135,13 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	if version := m.version.Load(); c.since > version { // it has gone past the gate of the leader, see [CommandOf.Encode]
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
-	if c.keyed {
-		m.keys.keep = c.limits.keep
-	}
 	now := e.Time.UnixMilli()
-	m.keys.expire(now)
+	m.keys.advance(&c, now)
 	if !c.keyed {
 		return m.run(e, &c)
 	}
 	record := keyRecord{c.key, c.fingerprint(), now}
-	if reply = m.keys.answer(record, c.limits); reply != nil {
+	if reply = m.keys.answer(&c, record); reply != nil {
 		if reply[0] == replyReused {
 			command := m.app.commands[string(c.name)]
 			if earlier := command.inheritedReply(&m.keys, c.key, c.arg); earlier != nil {
@@ -151,8 +151,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 		return reply, nil
 	}
 	if reply, err = m.run(e, &c); err == nil {
-		m.keys.add(record, string(reply))
-		m.keys.trim(c.limits)
+		m.keys.add(&c, record, string(reply))
 	}
 	return reply, err
 }
@@ -200,6 +199,7 @@ type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)
 	quiet() time.Duration
+	admitsExpiry() bool
 	checkContact(ctx context.Context) error
 	bridge.Machine
 }

@@ -93,6 +93,9 @@ func Since(version uint32) Option {
 // Beyond resultBytes the oldest results are dropped, and their keys stay. A retry then gets an
 // error with the outcome raft.Committed.
 //
+// The keys of [ExpiringKey] last until their own expiry instead. They have as much room again, both in
+// number and in bytes, so they take none from the other keys.
+//
 // The limits travel with each command, so members agree while a release changes them. A new value
 // of keep also holds for the keys that the group has already.
 func KeyLimits(keep time.Duration, keys, resultBytes int) Option {

@@ -74,7 +74,7 @@ func (m *method) inherit(list []predecessor) error {
 
 // inheritedReply returns the reply to a command whose key one of its predecessors has used for the
 // same request, or nil. Such a reply is never stored, so programs may differ in it.
-func (m *method) inheritedReply(t *keyTable, key hash, arg []byte) []byte {
+func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
 	}

@@ -33,6 +33,9 @@ const (
 	replyReused  = 3
 	replyFull    = 4 // the details, as text
 	replyEarly   = 5 // likewise
+
+	replyExpired     = 8 // the time of the entry, in Unix milliseconds
+	replyNeedsExpiry = 9
 )
 
 // beforeWait is followed, at the end of a replyFull, by the time until there is room. That is a
@@ -122,6 +125,11 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 		wait, _ := time.ParseDuration(text) // an earlier release does not say
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", full, rest)
+	case replyExpired:
+		r := fields{rest: rest}
+		return zero, op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.number())).UTC()})
+	case replyNeedsExpiry:
+		return zero, op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
 	case replyEarly:
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

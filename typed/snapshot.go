@@ -89,15 +89,15 @@ func (m *machine) saverOfDraft(state encodedState) *saver {
 // saver adds the rest of a snapshot to a state that was just pinned. The caller holds the state.
 func (m *machine) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
-		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld)
-	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others,
+		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
+	return &saver{flags: flags, keys: m.keys.save(), state: state, others: m.others,
 		events: m.app.eventsOf(m.state), inspections: &m.inspections}
 }
 
 // saver writes the keys, and then the state.
 type saver struct {
 	flags byte
-	keys  keyList
+	keys  savedKeys
 	state fsm.Saver
 
 	others otherPrograms
@@ -141,7 +141,8 @@ func (m digester) Digest() (pinned fsm.Saver, err error) {
 		pinned = m.saverOfDraft(encodedState{draft: state.draft})
 	}
 	if s, ok := pinned.(*saver); ok {
-		s.keys.replies, s.digest = nil, true
+		s.keys.dropReplies()
+		s.digest = true
 	}
 	return pinned, err
 }
@@ -171,7 +172,7 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 		m.restored = r.Meta().Restored
 	}
 	m.setHeld(flags&flagHeld != 0)
-	m.pressure.note(&m.keys, m.app.limits)
+	m.keysChanged()
 	m.feedsChanged(m.state)
 	return nil
 }
@@ -191,7 +192,7 @@ func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 }
 
 // read reads a snapshot. With check, a state may only say whether it could.
-func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyTable, byte, error) {
+func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, error) {
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
@@ -246,17 +247,17 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyTable, byte, e
 	return state, keys, flags, nil
 }
 
-func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
+func readHead(r *bufio.Reader) (flags byte, keys keyStore, err error) {
 	const n = len(snapshotMagic)
 	var head [n + 2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:n]) != snapshotMagic {
 		return 0, keys, errors.New("it was not written by package typed")
 	}
-	if err := checkFormat(head[n], head[n+1]&^(flagStaged|flagHeld|flagInFile)); err != nil {
+	if err := checkFormat(head[n], head[n+1]&^(flagStaged|flagHeld|flagInFile|flagExpiry)); err != nil {
 		return 0, keys, err
 	}
 	if head[n+1]&flagInFile == 0 {
-		keys, err = readKeys(r)
+		keys, err = readKeyStore(r, head[n+1])
 	}
 	return head[n+1], keys, err
 }

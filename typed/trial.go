@@ -81,13 +81,12 @@ func (m *machine) runOnTrial(c *envelope, command *method, next raft.LogID) *tri
 }
 
 // keyTimeLeft returns for how long the group still remembers the key of a command. The result is negative if the command
-// has no key, or if its key is unknown or has expired.
+// has no key, or if no command with its key has run within the time for which keys are kept.
 func (m *machine) keyTimeLeft(c *envelope, now time.Time) time.Duration {
-	number, known := m.keys.numbers[c.key]
-	if !c.keyed || !known || number < m.keys.first {
+	if !c.keyed {
 		return -1
 	}
-	return time.UnixMilli(m.keys.records[number-m.keys.first].at).Add(c.limits.keepFor()).Sub(now)
+	return m.keys.timeLeft(c, now)
 }
 
 // keyMargin returns how long a key must last for a retry to need no trial. If the key expired before the retry's entry,

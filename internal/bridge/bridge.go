@@ -108,6 +108,8 @@ type Router[R any] interface {
 	StateMachine() fsm.StateMachine
 	// Query returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)
+	// KeysMayExpire reports whether all processes understand typed.ExpiringKey.
+	KeysMayExpire() bool
 }
 
 // Handle gives the typed.Target that embeds it a [Router], and no exported method or field.

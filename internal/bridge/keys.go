@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -19,6 +20,30 @@ func (d Delayed) Error() string { return d.Err.Error() }
 
 // Unwrap is for [errors.Is].
 func (d Delayed) Unwrap() error { return d.Err }
+
+// KeyExpired is the error of a command that has reached the log after the expiry of its key.
+type KeyExpired struct {
+	// Now is the time of the command's entry.
+	Now time.Time
+}
+
+// Error implements error.
+func (e KeyExpired) Error() string {
+	return "its idempotency key has expired, because the group's time is " + e.Now.Format(time.RFC3339) +
+		"; this attempt has not run, but an earlier one may have"
+}
+
+// ErrKeyIgnored is the error of a command without a key whose context is from [WithRetry].
+var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
+	"idempotency key, so the retry has not run")
+
+type retryKey struct{}
+
+// WithRetry marks the context of a request that a client has repeated because it relies on the idempotency key.
+func WithRetry(ctx context.Context) context.Context { return context.WithValue(ctx, retryKey{}, true) }
+
+// IsRetry reports whether a context is from [WithRetry].
+func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // KeyKeeper is a state machine with a table of idempotency keys.
 type KeyKeeper interface {

@@ -1,0 +1,68 @@
+package typed
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file decides whether a command carries the expiry of its key.
+//
+// The expiry is in the command, and is compared with the time of the entry. So all members agree on it, also when they
+// replay, and no delay or wrong clock lets a command run after its key was forgotten.
+//
+// Members of 9e341301 can't decode such a command. While a group may have one, the gate refuses the command, and Do
+// sends it with an ordinary key instead. That form has a mark which old members don't see, so that it is refused in
+// turn if it is delayed until the group has begun to forget keys early.
+
+var (
+	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
+	errNoExpiry   = errors.New("it does not understand keys that expire early")
+	// errNeedsExpiry stands for replyNeedsExpiry.
+	errNeedsExpiry = fmt.Errorf("%w: the group was upgraded while the command was on its way", raft.ErrVersion)
+)
+
+// admitsExpiry reports whether a command with an expiry may enter the log. After the first one, that no longer depends
+// on the members, or each new member would stop it until it has caught up and reported its schema.
+func (m *machine) admitsExpiry() bool {
+	conf := m.conf.Load()
+	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
+}
+
+// attemptExpiring is [CommandOf.attempt] for a command whose key has an expiry. Cmd is that command without the expiry.
+func (c *CommandOf[A, R]) attemptExpiring(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
+	e, _ := decodeEnvelope(cmd) // this package has just encoded it
+	send := func(expires int64) (R, error) {
+		e.expires, e.expiryOmitted = expires, expires == 0
+		return c.send(ctx, to, e.append(make([]byte, 0, len(cmd)+binary.MaxVarintLen64)), o)
+	}
+	if mayTakeExpiry(to) {
+		result, err := send(o.expires)
+		// A leader of 9e341301 refuses the command with ErrFormat.
+		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
+			return result, err
+		}
+	}
+	result, err := send(0)
+	if errors.Is(err, errNeedsExpiry) {
+		return send(o.expires)
+	}
+	return result, err
+}
+
+// mayTakeExpiry reports whether a command with an expiry should be offered to a target. For a single group, that only
+// saves a refusal. A cluster has to be asked, because the gate of one group does not know the other processes.
+func mayTakeExpiry(to Target) bool {
+	if r := routerOf(to); r != nil {
+		return r.KeysMayExpire()
+	}
+	if n, ok := to.(*node.Node); ok {
+		l := localOf(n.StateMachine())
+		return l != nil && l.admitsExpiry()
+	}
+	return true
+}

@@ -1,0 +1,262 @@
+package typed_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// expiring returns a key that expires some time after the last entry.
+func (d *direct) expiring(key string, after time.Duration) typed.DoOption {
+	return typed.ExpiringKey(key, d.entry.Time.Add(after))
+}
+
+func TestAKeyLastsUntilItsExpiryAndThenItsCommandIsRefused(t *testing.T) {
+	ctx, q := t.Context(), newQueue()
+	for life := time.Duration(0); life < time.Hour; life += life/7 + 333*time.Millisecond {
+		d := newDirect(t, q.NewMachine())
+		key := d.expiring("k", life)
+		first := must(q.enqueue.Do(ctx, d, "one", key))
+		d.machines = append(d.machines, restored(q.NewMachine(), d.machines[0]))
+		d.pass(life)
+		require.Equal(t, first, must(q.enqueue.Do(ctx, d, "one", key)), life)
+		require.Equal(t, first, must(q.enqueue.Do(ctx, d, "one", typed.Key("k"))), "an attempt that has lost its expiry")
+
+		d.pass(life/4 + 8001*time.Millisecond)
+		_, err := q.enqueue.Do(ctx, d, "one", key)
+		requireFails(t, err, bridge.KeyExpired{Now: d.entry.Time.Truncate(time.Millisecond).UTC()}, raft.Unknown)
+		require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[1]))
+	}
+}
+
+func TestExpiringKeysTakeNothingFromOtherKeys(t *testing.T) {
+	ctx, q := t.Context(), newQueue(typed.KeyLimits(time.Hour, 100, 5000))
+	d := newDirect(t, q.NewMachine())
+	first := must(q.enqueue.Do(ctx, d, "one", typed.Key("ordinary")))
+	must(q.enqueue.Do(ctx, d, "patient", d.expiring("patient", 30*time.Minute)))
+	for i := range 300 { // three times the limit, with many times the bytes of results
+		must(q.enqueue.Do(ctx, d, strings.Repeat("x", 500), d.expiring(fmt.Sprint(i), time.Minute)))
+		d.pass(time.Second)
+	}
+	require.Equal(t, first, must(q.enqueue.Do(ctx, d, "one", typed.Key("ordinary"))))
+
+	var err error
+	for i := 0; err == nil; i++ {
+		_, err = q.enqueue.Do(ctx, d, "flood", d.expiring(fmt.Sprint("flood", i), time.Minute))
+	}
+	requireFails(t, err, raft.ErrBusy, raft.NotAppended)
+	_, _, full := bridge.Find[bridge.KeyKeeper](d.machines[0]).KeyPressure()
+	require.True(t, full.After(d.entry.Time))
+	must(q.enqueue.Do(ctx, d, "two", typed.Key("another ordinary one")))
+
+	delayed, _ := errors.AsType[bridge.Delayed](err)
+	require.LessOrEqual(t, delayed.Wait, time.Second)
+	d.pass(delayed.Wait)
+	must(q.enqueue.Do(ctx, d, "three", d.expiring("later", time.Minute)))
+}
+
+// delaying is a Target that only collects commands. It refuses the first ones, as a group with an old member would.
+type delaying struct {
+	refusals int
+	cmd      []byte
+}
+
+func (d *delaying) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (node.Result, error) {
+	if d.refusals--; d.refusals >= 0 {
+		return node.Result{}, &raft.Error{Outcome: raft.NotAppended, Err: raft.ErrVersion}
+	}
+	d.cmd = cmd
+	return node.Result{}, &raft.Error{Outcome: raft.Unknown, Err: raft.ErrStopped}
+}
+
+// appliedTwice plays requests whose attempts are delayed and reordered at will, while the log's time jumps and the
+// clients' clocks are wrong. Early attempts meet a group with an old member. Tamper may change each command.
+func appliedTwice(t *testing.T, seed uint64, tamper func(cmd []byte, plain []byte) []byte) (twice bool) {
+	q, r := newQueue(typed.KeyLimits(24*time.Hour, 0, 2000)), rand.New(rand.NewPCG(seed, 1))
+	d, seconds := newDirect(t, q.NewMachine(), q.NewMachine()), func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Second }
+	var underWay [][]byte
+	for i := range 60 {
+		name := fmt.Sprint(i)
+		key := d.expiring(name, seconds(300)-time.Minute)
+		for range 3 {
+			to := &delaying{refusals: min(r.IntN(4), 1) * max(1-i/10, 0)}
+			_, _ = q.enqueue.Do(t.Context(), to, name, key)
+			underWay = append(underWay, tamper(to.cmd, q.enqueue.Encode(name, key)))
+		}
+		for range 2 {
+			at := len(underWay) - 1 - r.IntN([]int{2, len(underWay)}[r.IntN(2)])
+			must(d.Apply(t.Context(), underWay[at]))
+			underWay = append(underWay[:at], underWay[at+1:]...)
+			d.pass(seconds([]int{5, 200}[r.IntN(8)/7]))
+			if len(underWay) < 2 {
+				break
+			}
+		}
+		if i%10 == 0 {
+			d.machines[1] = restored(q.NewMachine(), d.machines[0])
+		}
+	}
+	require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[1]))
+	applied := map[string]bool{}
+	for _, job := range d.machines[0].(interface{ TypedState() any }).TypedState().(*Queue).Jobs {
+		twice, applied[job.Payload] = twice || applied[job.Payload], true
+	}
+	require.Greater(t, len(applied), 10)
+	return twice
+}
+
+func TestNoDelayOrClockAppliesAnExpiringKeyTwice(t *testing.T) {
+	found := false
+	for seed := range uint64(10) {
+		require.False(t, appliedTwice(t, seed, func(cmd, _ []byte) []byte { return cmd }), "seed %d", seed)
+		// The planted defect: a command whose expiry was left out does not say so.
+		found = found || appliedTwice(t, seed, func(cmd, plain []byte) []byte {
+			if len(cmd) == len(plain)+1 {
+				return plain
+			}
+			return cmd
+		})
+	}
+	require.True(t, found)
+}
+
+// ofRelease is a machine that reports the schema of a release of this library. Release 6 reports none, and only
+// release 8 may get a command with an expiry.
+type ofRelease struct {
+	fsm.StateMachine
+	release int
+	t       *testing.T
+}
+
+func (m ofRelease) Unwrap() fsm.StateMachine { return m.StateMachine }
+
+func (m ofRelease) OnConfiguration(c raft.Configuration) {
+	m.StateMachine.(fsm.ConfigurationWatcher).OnConfiguration(c)
+}
+
+func (m ofRelease) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
+	schema, check := bridge.GateOf(id, m.StateMachine)
+	switch m.release {
+	case 6:
+		return "", nil
+	case 7:
+		newCommand := fnv.New32a()
+		newCommand.Write([]byte(bridge.ReleaseName))
+		return strings.Replace(schema, string(newCommand.Sum(nil)), "none", 1), func([]byte, string, uint32) error { return nil }
+	}
+	return schema, check
+}
+
+func (m ofRelease) Apply(e raft.Entry) any {
+	if m.release < 8 && len(e.Data) > 3 && e.Data[3] > 3 {
+		m.t.Errorf("a member of release %d has got a command with the flags %#x", m.release, e.Data[3])
+	}
+	return m.StateMachine.Apply(e)
+}
+
+func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
+	slow.Test(t)
+	for _, old := range []int{6, 7} {
+		bubble.Test(t, func(t *testing.T) {
+			ctx, q := t.Context(), newQueue()
+			program := func(release int) func() fsm.StateMachine {
+				return func() fsm.StateMachine { return ofRelease{q.NewMachine(), release, t} }
+			}
+			g := newReleases(t, program(old))
+			// remembered reports whether a key that expires in a minute is still known after two.
+			remembered := func(to typed.Target) bool {
+				key := typed.ExpiringKey(time.Now().String(), time.Now().Add(time.Minute))
+				first := must(q.enqueue.Do(ctx, to, "job", key))
+				time.Sleep(2 * time.Minute)
+				again, err := q.enqueue.Do(ctx, to, "job", key)
+				require.True(t, err == nil && again == first || errors.As(err, new(bridge.KeyExpired)), err)
+				return err == nil
+			}
+			g.deploy(program(8), "n1", "n2")
+			g.lead("n3")
+			require.True(t, remembered(g.Node("n1")))
+			g.lead("n1")
+			require.True(t, remembered(struct{ typed.Target }{g.Node("n2")}), "only the gate can tell")
+
+			g.deploy(program(8), "n3")
+			time.Sleep(5 * time.Second)
+			require.False(t, remembered(g.Node("n2")))
+			g.SameState()
+			g.PowerLoss()
+			g.Restart()
+			g.SameState()
+		})
+	}
+}
+
+func TestACommandThatHasMissedTheUpgradeIsSentAgain(t *testing.T) {
+	ctx, q := t.Context(), newQueue()
+	d := newDirect(t, q.NewMachine())
+	must(q.enqueue.Do(ctx, d, "first", d.expiring("first", time.Minute)))
+	late := &flaky{direct: d, errors: []*raft.Error{{Outcome: raft.NotAppended, Err: raft.ErrFormat}}}
+	must(q.enqueue.Do(ctx, late, "second", d.expiring("second", time.Minute)))
+	require.Equal(t, 3, late.attempts)
+}
+
+// An atomic application must not say that a key is unused only because it has been forgotten.
+func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
+	app := typed.New[struct{ Calls int }](typed.Atomic())
+	once := typed.Command(app, "once", func(s *struct{ Calls int }, _ raft.Entry, _ none) (int, error) {
+		s.Calls++
+		return 1 / (2 - s.Calls), nil
+	})
+	bubble.Test(t, func(t *testing.T) {
+		ctx, g := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet)
+		n := g.Node(g.Leader())
+		time.Sleep(time.Second)
+		key := typed.ExpiringKey("k", time.Now().Add(8*time.Second))
+		must(once.Do(ctx, n, none{}, key))
+		time.Sleep(7 * time.Second)
+		require.Equal(t, 1, must(once.Do(ctx, n, none{}, key)), "a retry needs no trial")
+		_, err := once.Do(ctx, n, none{}, typed.ExpiringKey("other", time.Now().Add(time.Minute)))
+		require.ErrorIs(t, err, bridge.ErrKeyUnused)
+		_, err = once.Do(ctx, n, none{}, typed.ExpiringKey("forgotten", time.Now().Add(-time.Minute)))
+		require.ErrorIs(t, err, bridge.ErrKeyUnchecked)
+	})
+}
+
+func TestGoldenExpiringKeys(t *testing.T) {
+	ctx, q := t.Context(), newQueue()
+	d := newDirect(t, q.NewMachine())
+	encoded := func(refusals int, key string, life time.Duration) []byte {
+		to := &delaying{refusals: refusals}
+		_, _ = q.enqueue.Do(ctx, to, key, d.expiring(key, life))
+		return to.cmd
+	}
+	for _, cmd := range [][]byte{
+		golden(t, "command-with-expiry-omitted", encoded(1, "a", time.Minute)),
+		golden(t, "command-with-expiry", encoded(0, "b", time.Minute)),
+		encoded(0, "c", time.Second),
+	} {
+		must(d.Apply(ctx, cmd))
+	}
+	snapshot := golden(t, "snapshot-with-expiry", snapshotOf(d.machines[0]))
+	for n := range snapshot {
+		require.ErrorIs(t, q.NewMachine().Restore(streamOf(snapshot[:n])), raft.ErrFormat)
+	}
+	d.machines[0] = restored(q.NewMachine(), d.machines[0])
+	for i, key := range []string{"a", "b", "c"} {
+		require.EqualValues(t, i+1, must(q.enqueue.Do(ctx, d, key, typed.Key(key))).ID)
+	}
+}

@@ -1,0 +1,236 @@
+package typed
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// keyStore holds all idempotency keys of a group.
+//
+// A [keyTable] forgets its keys in the order of their arrival, so all keys in one table have the same lifetime. A key
+// from [ExpiringKey] therefore goes into the table for its lifetime, rounded up. Those tables share one set of limits,
+// and the ordinary keys have another, so that neither kind takes room from the other.
+type keyStore struct {
+	ordinary keyTable
+	// expiring has a table for each lifetime in use, the shortest first. None of them is empty.
+	expiring []keyTable
+	// usesExpiry is true from the first command with an expiry on. Members of 9e341301 can't apply that command, so
+	// they can't get past it either.
+	usesExpiry bool
+}
+
+// The lifetimes of the tables for expiring keys, in milliseconds. A key that must last longer is an ordinary key.
+const (
+	shortestLifetime = 8 * 1000
+	longestLifetime  = 3584 * 1000
+)
+
+// roundLifetime rounds milliseconds up to a number of seconds with three significant bits: 8, 10, 12, 14, 16, 20 and so
+// on. That wastes at most a quarter of the room, and leaves 36 tables to search at worst. It is part of the format.
+func roundLifetime(millis uint64) uint64 {
+	seconds := (max(millis, shortestLifetime) + 999) / 1000
+	step := uint64(1) << (bits.Len64(seconds) - 3)
+	return (seconds + step - 1) / step * step * 1000
+}
+
+// lifetime returns the lifetime of the table for a command's key, or 0 if the key is an ordinary one.
+func lifetime(c *envelope, now int64) uint64 {
+	if c.expires == 0 || c.expires-now > longestLifetime {
+		return 0
+	}
+	return roundLifetime(uint64(c.expires - now))
+}
+
+// advance prepares the store for a command, and forgets the keys whose time has passed.
+func (s *keyStore) advance(c *envelope, now int64) {
+	if c.keyed {
+		s.ordinary.keep = c.limits.keep
+	}
+	s.usesExpiry = s.usesExpiry || c.expires != 0
+	s.ordinary.expire(now)
+	for i := len(s.expiring) - 1; i >= 0; i-- {
+		if s.expiring[i].expire(now); len(s.expiring[i].records) == 0 {
+			s.expiring = slices.Delete(s.expiring, i, i+1)
+		}
+	}
+}
+
+// recall returns the reply to a command whose key is known, and otherwise nil. It searches all tables, because the
+// attempts of one request arrive with different lifetimes left, and some may have lost their expiry on the way.
+func (s *keyStore) recall(key, command hash) []byte {
+	for i := range s.expiring {
+		if reply := s.expiring[i].recall(key, command); reply != nil {
+			return reply
+		}
+	}
+	return s.ordinary.recall(key, command)
+}
+
+// timeLeft returns for how long the key of a command keeps that command from running. The result is negative if the key
+// is unused, and 0 if that can't be known any more.
+func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
+	const forever = time.Duration(math.MaxInt64)
+	if c.expiryOmitted && s.usesExpiry {
+		return forever
+	}
+	for i := range s.expiring {
+		if r, known := s.expiring[i].find(c.key); known {
+			forgottenAt := r.at + int64(s.expiring[i].keep)
+			if c.expires != 0 && c.expires <= forgottenAt {
+				return forever // by the time that the key is forgotten, the command has expired
+			}
+			return max(time.UnixMilli(forgottenAt).Sub(now), 0)
+		}
+	}
+	if r, known := s.ordinary.find(c.key); known {
+		return time.UnixMilli(r.at).Add(c.limits.keepFor()).Sub(now)
+	}
+	if c.expires != 0 && now.UnixMilli() > c.expires {
+		return 0
+	}
+	return -1
+}
+
+// answer returns the reply to a command with a key that must not run, or nil.
+func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
+	if reply := s.recall(r.key, r.command); reply != nil {
+		return reply
+	}
+	switch {
+	case c.expiryOmitted && s.usesExpiry:
+		// Another attempt of this request may have been applied with its expiry, and been forgotten since.
+		return []byte{replyNeedsExpiry}
+	case c.expires != 0 && r.at > c.expires:
+		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
+	case lifetime(c, r.at) == 0:
+		return s.ordinary.refuseIfFull(r.at, c.limits)
+	case s.expiringCount() < c.limits.keys:
+		return nil
+	}
+	wait := time.Duration(max(s.fewerExpiringAt(c.limits.keys)-r.at, 0)) * time.Millisecond
+	return textReply(replyFull, "the group has %d keys that expire early: change typed.KeyLimits, or%s%v",
+		s.expiringCount(), beforeWait, wait)
+}
+
+// add remembers a command that has run, and drops old replies until the others fit.
+func (s *keyStore) add(c *envelope, r keyRecord, reply string) {
+	keep := lifetime(c, r.at)
+	if keep == 0 {
+		s.ordinary.add(r, reply)
+		s.ordinary.trim(c.limits)
+		return
+	}
+	i, found := slices.BinarySearchFunc(s.expiring, keep, func(t keyTable, keep uint64) int { return cmp.Compare(t.keep, keep) })
+	if !found {
+		s.expiring = slices.Insert(s.expiring, i, keyTable{keyList: keyList{keep: keep}})
+	}
+	s.expiring[i].add(r, reply)
+	s.trimExpiring(c.limits.resultBytes)
+}
+
+// trimExpiring drops the oldest replies of expiring keys, until the others fit into limit.
+func (s *keyStore) trimExpiring(limit uint64) {
+	for {
+		var total uint64
+		var oldest *keyTable
+		for i := range s.expiring {
+			t := &s.expiring[i]
+			if total += t.replyBytes; len(t.replies) > 0 && (oldest == nil || t.oldestReplyAt() < oldest.oldestReplyAt()) {
+				oldest = t
+			}
+		}
+		if total <= limit {
+			return
+		}
+		count := len(oldest.replies)
+		oldest.dropReplies(func() bool { return len(oldest.replies) == count })
+	}
+}
+
+// oldestReplyAt returns the time of the oldest record that still has its reply. There must be such a record.
+func (t *keyTable) oldestReplyAt() int64 { return t.records[len(t.records)-len(t.replies)].at }
+
+func (s *keyStore) expiringCount() (count uint64) {
+	for i := range s.expiring {
+		count += uint64(len(s.expiring[i].records))
+	}
+	return count
+}
+
+// fewerExpiringAt returns a time by which there are fewer than n expiring keys if none is added, or 0 if there are
+// fewer now. With several tables that may be the case earlier.
+func (s *keyStore) fewerExpiringAt(n uint64) int64 {
+	count := s.expiringCount()
+	if n == 0 || count < n {
+		return 0
+	}
+	var at int64
+	for i := range s.expiring {
+		at = max(at, s.expiring[i].fewerAt(1))
+	}
+	for i := range s.expiring { // one table alone may make enough room
+		t := &s.expiring[i]
+		if others := count - uint64(len(t.records)); others < n {
+			at = min(at, t.fewerAt(n-others))
+		}
+	}
+	return at
+}
+
+// savedKeys is a snapshot of a [keyStore]: the list of the ordinary keys, followed by those of the expiring ones.
+type savedKeys struct {
+	lists      []keyList
+	usesExpiry bool
+}
+
+func (s *keyStore) save() savedKeys {
+	saved := savedKeys{[]keyList{s.ordinary.keyList}, s.usesExpiry}
+	for i := range s.expiring {
+		saved.lists = append(saved.lists, s.expiring[i].keyList)
+	}
+	return saved
+}
+
+func (s savedKeys) dropReplies() {
+	for i := range s.lists {
+		s.lists[i].replies = nil
+	}
+}
+
+// write writes the keys. Errors stay in w.
+func (s savedKeys) write(w *bufio.Writer) {
+	s.lists[0].write(w)
+	if !s.usesExpiry {
+		return
+	}
+	_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(s.lists)-1)))
+	for _, l := range s.lists[1:] {
+		l.write(w)
+	}
+}
+
+// readKeyStore reads the keys of a snapshot with those flags.
+func readKeyStore(r *bufio.Reader, flags byte) (s keyStore, err error) {
+	s.usesExpiry = flags&flagExpiry != 0
+	if s.ordinary, err = readKeys(r); err != nil || !s.usesExpiry {
+		return s, err
+	}
+	count, err := binary.ReadUvarint(r)
+	for previous := uint64(0); err == nil && count > 0; count-- {
+		t, err := readKeys(r)
+		if err != nil {
+			return s, err
+		}
+		if t.keep <= previous || t.keep > longestLifetime || t.keep != roundLifetime(t.keep) || len(t.records) == 0 {
+			return s, errors.New("its expiring keys are inconsistent")
+		}
+		s.expiring, previous = append(s.expiring, t), t.keep
+	}
+	return s, err
+}
