@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -138,4 +139,28 @@ func TestOtherStateMachinesAreNeitherHeldNorReleased(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "restore", file, "--hold", "--yes"), "only a program of package typed")
 	require.Contains(t, ctl(t, 0, "release", "--yes"), "nothing to do")
 	require.Equal(t, "a", g.state("n1"))
+}
+
+func TestGroupOfHostsIsNotDeletedWithUndeliveredEvents(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o, options := newOutbox(), newSite(t, 1).hostOptions("n1")
+		h, err := node.NewHost(options)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, errors.Join(h.Stop(context.Background()), options.Transport.Close())) })
+		serveInMemory(t, admin.HostHandler(h))
+		n, err := h.Start(node.Options{Group: "a", Peers: []raft.Peer{peerOf("n1")}, Bootstrap: node.BootstrapIfEmpty,
+			StateMachine: o.app.NewMachine()})
+		require.NoError(t, err)
+		_, err = o.write.Do(t.Context(), n, "invoice")
+		require.NoError(t, err)
+
+		require.Contains(t, ctl(t, exitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"), "add --discard-events")
+		err = n.DeleteGroup(t.Context())
+		require.ErrorIs(t, err, typed.ErrUndelivered)
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+
+		o.repair()
+		require.NoError(t, n.DeleteGroup(t.Context()))
+		o.requireSent(t, map[string]int{"a": 1})
+	})
 }
