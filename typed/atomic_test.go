@@ -382,3 +382,36 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 		g.Crash("n1")
 	})
 }
+
+func TestFixThatReturnsAnErrorStopsNoOlderMember(t *testing.T) {
+	buggy, fixed := newHall(typed.Atomic()), typed.New[hall](typed.Atomic(), typed.Errors(errSeatTaken))
+	put := typed.Command(fixed, "put", (*hall).Put)
+	hold := typed.Command(fixed, "hold", func(h *hall, e raft.Entry, hold hallHold) (raft.Index, error) {
+		if seat, _ := h.Seats.Get(hold.Seats[0]); seat == nil {
+			return 0, fmt.Errorf("for good: %w", errSeatTaken)
+		}
+		return h.Hold(e, hold)
+	})
+	bubble.Test(t, func(t *testing.T) {
+		ctx, bad := t.Context(), hallHold{User: "ann", Seats: []string{"a"}}
+		g := newReleases(t, buggy.NewMachine)
+		g.deploy(fixed.NewMachine, "n3")
+		for _, leader := range []raft.PeerID{"n1", "n3"} {
+			g.lead(leader)
+			var at raft.Index
+			_, err := hold.Do(ctx, g.Node("n3"), bad, typed.Key(string(leader)), typed.IndexTo(&at))
+			requireFails(t, err, typed.ErrRefused, raft.Committed)
+			require.ErrorIs(t, err, errSeatTaken)
+			for e, err := range g.Node("n3").ReadLog(ctx, at) {
+				require.NoError(t, err)
+				_, ok := hold.Decode(e.Data)
+				require.False(t, ok, "a reader of the log must not run the command")
+			}
+		}
+		g.requireAllRun()
+
+		must(put.Do(ctx, g.Node("n3"), freeSeats("a")))
+		_, err := buggy.hold.Do(ctx, g.Node("n1"), bad, typed.Key("n3"))
+		require.EqualError(t, err, "for good: the seat is taken", "a retry gets the same answer")
+	})
+}

@@ -231,10 +231,11 @@ func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 
 // Decode returns the argument, if the data of an entry is this command. It is for a rafttest.Model,
 // and for node.Node.FollowLog. The log also has the commands that were refused, and each retry of a
-// command with a [Key].
+// command with a [Key]. Decode returns false for an [Atomic] command that was refused on trial, because that entry only
+// records the refusal.
 func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 	e, err := decodeEnvelope(cmd)
-	if err != nil || string(e.name) != c.method.name || c.args.decode(e.arg, &arg) != nil {
+	if err != nil || string(e.name) != c.method.name || e.refusal != nil || c.args.decode(e.arg, &arg) != nil {
 		return *new(A), false
 	}
 	return arg, true

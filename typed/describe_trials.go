@@ -19,7 +19,7 @@ func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.v
 // command would panic if it were applied next.
 func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	c, command := m.lookUp(e.Data)
-	if command == nil || !m.NeedsTrial(e.Data) {
+	if command == nil || c.refusal != nil || !m.NeedsTrial(e.Data) {
 		return "", nil
 	}
 	m.mu.Lock()
@@ -29,7 +29,7 @@ func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	}
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)
-	if p := m.callAndRollBack(&e, &c); p != nil {
+	if _, p := m.callAndRollBack(&e, &c); p != nil {
 		return p.value, p.stack
 	}
 	return "", nil

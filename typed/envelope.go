@@ -20,6 +20,7 @@ const (
 	flagKey         = 1 << 1             // of a command
 	flagAtomic      = 1 << 2             // of a command
 	flagExpiry      = 1 << 3             // of a command with an [ExpiringKey], and of a snapshot of a group that has had one
+	flagRefused     = 1 << 4             // of a command
 	flagOwnSnapshot = 1 << 1             // of a snapshot
 	flagStaged      = 1 << 2             // of a snapshot, see bridge.Staged
 	flagHeld        = format.TypedHeld   // of a snapshot
@@ -36,6 +37,10 @@ type envelope struct {
 	key      hash   // if keyed
 	limits   limits // likewise
 	arg      []byte
+
+	// refusal is the reply of a command whose method has returned an error on trial, and is nil for any other command.
+	// The method is not called again for such an entry.
+	refusal []byte
 
 	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
 	expires int64
@@ -67,7 +72,7 @@ func flag(set bool, bit byte) byte {
 func (c *envelope) append(b []byte) []byte {
 	b = append(b, commandMagic...)
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
-		flag(c.expires != 0, flagExpiry))
+		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
 	b = binary.AppendUvarint(b, c.since)
 	if c.expiryOmitted { // older members refuse unknown flags, but read a varint with a needless zero like any other
 		b[len(b)-1] |= 0x80
@@ -83,6 +88,9 @@ func (c *envelope) append(b []byte) []byte {
 	if c.expires != 0 {
 		b = binary.AppendUvarint(b, uint64(c.expires))
 	}
+	if c.refusal != nil {
+		b = appendBytes(b, c.refusal)
+	}
 	return append(b, c.arg...)
 }
 
@@ -92,7 +100,7 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 		return c, errors.New("it was not made by package typed")
 	}
 	flags := rest[1]
-	if err := checkFormat(rest[0], flags&^(flagAtomic|flagExpiry)); err != nil {
+	if err := checkFormat(rest[0], flags&^(flagAtomic|flagExpiry|flagRefused)); err != nil {
 		return c, err
 	}
 	r := fields{rest: rest[2:]}
@@ -109,8 +117,14 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 	if flags&flagExpiry != 0 {
 		c.expires = int64(r.number())
 	}
+	if flags&flagRefused != 0 {
+		c.refusal = r.bytes()
+	}
 	if c.arg = r.rest; r.short {
 		return c, errors.New("it is cut short")
+	}
+	if flags&flagRefused != 0 && (!c.atomic || len(c.refusal) == 0 || c.refusal[0] != replyRefusal) {
+		return c, errors.New("its refusal is invalid")
 	}
 	if flags&flagExpiry != 0 && (!c.keyed || c.expires <= 0 || c.expiryOmitted) {
 		return c, errors.New("the expiry of its key is invalid")

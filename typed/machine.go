@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -159,6 +160,9 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 // run calls the method of a committed command. The entry alone decides whether a failure is rolled back, so that every
 // program and every replay gets the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
+	if c.refusal != nil {
+		return bytes.Clone(c.refusal), nil // the entry's memory belongs to the log
+	}
 	if !c.atomic {
 		return m.call(e, c)
 	}

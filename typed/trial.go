@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"runtime/debug"
@@ -22,41 +23,58 @@ func (m *machine) NeedsTrial(cmd []byte) bool {
 	return m.app.atomic && bytes.HasPrefix(cmd, []byte(commandMagic))
 }
 
+// maxRefusalBytes is the size of the largest refusal that is recorded in its entry.
+const maxRefusalBytes = 4 << 10
+
 // Try implements bridge.Trier. The command that it returns is atomic if all members can roll it back.
+//
+// If the method returns an error on trial, the entry only records that refusal, for the command's key. Members don't
+// call the method again. So a release that has turned a panic into an error can be rolled out while clients go on
+// sending the bad request: the members that still have the panic never run it.
 func (m *machine) Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		return cmd, nil // the leader's gate refuses it
 	}
-	if p := m.runOnTrial(&c, command, next); p != nil {
-		if version := m.version.Load(); c.since > version {
-			// The command may rely on a state that only its own version makes, and its caller may have a fallback.
-			return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
-		}
+	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
+	refusal, p := m.runOnTrial(&c, command, e)
+	// A command may rely on a state that only its own version makes, and its caller may have a fallback.
+	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
+		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
+	}
+	if p != nil {
 		if confirmed {
 			m.logPanic(command, c.arg, p)
 		}
-		err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
-			c.name, m.id, p.value))
-		if err = (panicError{err, p}); p.keyUnused {
-			err = bridge.KeyUnused(err)
-		}
-		return nil, err
+		return nil, m.refuse(command, p)
 	}
-	if atomic := m.notAtomic.Load() == nil; atomic != c.atomic {
-		cmd = bytes.Clone(cmd)
-		cmd[flagsOffset] ^= flagAtomic
+	atomic := m.notAtomic.Load() == nil
+	if !atomic || len(refusal) > maxRefusalBytes {
+		refusal = nil
 	}
-	return cmd, nil
+	if c.atomic == atomic && c.refusal == nil && refusal == nil {
+		return cmd, nil
+	}
+	c.atomic, c.refusal = atomic, refusal
+	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16)), nil
+}
+
+// refuse returns the error for the caller of a command that has panicked on trial.
+func (m *machine) refuse(command *method, p *trialPanic) error {
+	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
+		command.name, m.id, p.value))
+	if err = (panicError{err, p}); p.keyUnused {
+		return bridge.KeyUnused(err)
+	}
+	return err
 }
 
 // alarmLead is how far ahead of the clock an alarm is tried a second time. The alarm's entry gets a slightly later time
 // than its trial, and by then more work may be due.
 const alarmLead = 50 * time.Millisecond
 
-// runOnTrial runs a command and undoes it. It returns nil unless the command panics.
-func (m *machine) runOnTrial(c *envelope, command *method, next raft.LogID) *trialPanic {
-	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
+// runOnTrial runs a command and undoes it. It returns the reply if the method returns an error, or the method's panic.
+func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (refusal []byte, p *trialPanic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// More entries may have been applied while the call waited for the lock.
@@ -65,19 +83,19 @@ func (m *machine) runOnTrial(c *envelope, command *method, next raft.LogID) *tri
 	}
 	keyLeft := m.keyTimeLeft(c, e.Time)
 	if m.torn || m.Ended() || keyLeft > keyMargin(c) {
-		return nil // the method will not be called
+		return nil, nil // the method will not be called
 	}
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)
-	p := m.callAndRollBack(&e, c)
+	refusal, p = m.callAndRollBack(&e, c)
 	if p == nil && command.alarm {
 		e.Time = e.Time.Add(alarmLead)
-		p = m.callAndRollBack(&e, c)
+		_, p = m.callAndRollBack(&e, c)
 	}
 	if p != nil {
 		p.keyUnused = c.keyed && keyLeft < 0
 	}
-	return p
+	return refusal, p
 }
 
 // keyTimeLeft returns for how long the group still remembers the key of a command. The result is negative if the command
@@ -101,7 +119,7 @@ type trialPanic struct {
 	keyUnused bool
 }
 
-func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (p *trialPanic) {
+func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p *trialPanic) {
 	defer func() {
 		if value := recover(); value != nil {
 			p = &trialPanic{value: strconv.Quote(shorten(fmt.Sprint(value))), stack: debug.Stack()}
@@ -110,10 +128,12 @@ func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (p *trialPanic) {
 	}()
 	plan := &m.app.state.rollback
 	m.savepoint.begin(plan, m.state)
-	if reply, err := m.call(e, c); err == nil && reply[0] != replyRefusal {
-		plan.checkCopies(m.state)
+	reply, err := m.call(e, c)
+	if err == nil && reply[0] == replyRefusal {
+		return reply, nil
 	}
-	return nil
+	plan.checkCopies(m.state)
+	return nil, nil
 }
 
 // panicLogInterval is the least time between two stacks of one command in the log of a process. Clients decide how
@@ -144,7 +164,8 @@ func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
 		return
 	}
 	if unlogged, ok := command.panics.admit(time.Now()); ok {
-		m.member.Logger().Error("typed: a command has panicked on trial, and was refused; correct the program",
+		m.member.Logger().Error("typed: a command has panicked on trial, and was refused; see "+
+			"docs/STATE_MACHINES.md#fix-a-command-that-panics",
 			"command", command.name, "argument", command.argumentText(arg), "panic", p.value, "unlogged", unlogged,
 			"stack", string(p.stack))
 	}
