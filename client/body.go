@@ -1,0 +1,142 @@
+package client
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+)
+
+// requestBody gives each attempt the body of a request from its start, as long as that is possible.
+type requestBody struct {
+	// current is the body for the next attempt, or nil if the request has none.
+	current io.ReadCloser
+	// length is the body's size, or 0 if that is unknown.
+	length int64
+	get    func() (io.ReadCloser, error)
+	// stream is set for a body without GetBody.
+	stream *stream
+	// unsent says that no attempt has got current, so that it has yet to be closed.
+	unsent bool
+}
+
+func newRequestBody(r *http.Request) *requestBody {
+	if r.Body == nil || r.Body == http.NoBody {
+		return &requestBody{}
+	}
+	b := &requestBody{current: r.Body, length: r.ContentLength, get: r.GetBody, unsent: true}
+	if b.get == nil {
+		b.stream = &stream{source: r.Body}
+		b.current = b.stream.lend()
+	}
+	return b
+}
+
+// replayable reports whether the body can be sent again after an attempt has read it.
+func (b *requestBody) replayable() bool { return b.stream == nil }
+
+// isAtMost reports whether the body is known to arrive soon, because it is replayable and has at most size bytes.
+func (b *requestBody) isAtMost(size int64) bool {
+	return b.current == nil || b.replayable() && b.length > 0 && b.length <= size
+}
+
+// take returns the body for an attempt, which has to close it.
+func (b *requestBody) take() io.ReadCloser {
+	b.unsent = false
+	return b.current
+}
+
+// rewind prepares the body for another attempt, and reports whether it could.
+func (b *requestBody) rewind() bool {
+	var next io.ReadCloser
+	switch {
+	case b.current == nil:
+		return true
+	case b.stream != nil:
+		next = b.stream.lend()
+	default:
+		if body, err := b.get(); err == nil {
+			next = body
+		}
+	}
+	if next != nil {
+		b.current, b.unsent = next, true
+	}
+	return next != nil
+}
+
+// release is called after the last attempt.
+func (b *requestBody) release() {
+	if b.unsent {
+		_ = b.current.Close()
+	}
+	if b.stream != nil {
+		b.stream.release()
+	}
+}
+
+// stream is a body that can be read only once. It is lent to one attempt after the other, until one begins to read.
+// An attempt may read and close its body in another goroutine, even after its RoundTrip has returned.
+type stream struct {
+	source io.ReadCloser
+
+	mu sync.Mutex
+	// borrower is the only loan that may read. It is nil when the source has been closed.
+	borrower *loan
+	// final says that there will be no other loan, because the borrower has begun to read or the request has ended.
+	final bool
+	// returned says that the borrower has closed its loan.
+	returned bool
+}
+
+// loan is the body that one attempt gets of a [stream].
+type loan struct{ stream *stream }
+
+var errBodyTaken = errors.New("client: the request's body was closed, or has gone to another attempt")
+
+// lend returns a new loan and ends the earlier one. It returns nil if a part of the stream has been read.
+func (s *stream) lend() io.ReadCloser {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.final {
+		return nil
+	}
+	s.borrower, s.returned = &loan{s}, false
+	return s.borrower
+}
+
+func (s *stream) release() { _ = s.update(func() { s.final = true }) }
+
+// update calls change with the lock, and then closes the source if nobody will read it any more.
+func (s *stream) update(change func()) error {
+	s.mu.Lock()
+	change()
+	done := s.borrower != nil && s.final && s.returned
+	if done {
+		s.borrower = nil
+	}
+	s.mu.Unlock()
+	if done {
+		return s.source.Close()
+	}
+	return nil
+}
+
+// Read implements io.Reader.
+func (l *loan) Read(p []byte) (int, error) {
+	s := l.stream
+	s.mu.Lock()
+	valid := s.borrower == l && !s.returned
+	s.final = s.final || valid
+	s.mu.Unlock()
+	if !valid {
+		return 0, errBodyTaken
+	}
+	return s.source.Read(p)
+}
+
+// Close implements io.Closer.
+func (l *loan) Close() error {
+	s := l.stream
+	return s.update(func() { s.returned = s.returned || s.borrower == l })
+}

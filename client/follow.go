@@ -1,0 +1,237 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"mime"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// ErrCursor means that [Follow] can't continue from its cursor without a gap. Read the state again, and follow from the
+// cursor that comes with it.
+var ErrCursor = errors.New("the feed can't continue from this cursor")
+
+// Event is an event of a feed. Its fields are those of typed.Event.
+type Event[T any] struct {
+	// Cursor is the place just after the event.
+	Cursor string    `json:"cursor"`
+	Time   time.Time `json:"time"`
+	Key    string    `json:"key"`
+	Value  T         `json:"value"`
+	// History changes when the group is restored or created again. It is empty from a service of release 7.
+	History string `json:"history,omitempty"`
+}
+
+const (
+	// streamSilence is how long a stream may be silent. A member sends its cursor every three election timeouts.
+	streamSilence = 30 * time.Second
+	// maxEventBytes bounds the memory for one event. It is far above what a command can append.
+	maxEventBytes = 256 << 20
+)
+
+// Follow yields the events of a route that calls service.Events, in order and each once. It begins after a cursor, or at
+// the end of the feed if the cursor is empty. T is the type of the events' values.
+//
+//	for event, err := range client.Follow[Change](ctx, c, "/watch?prefix=users/", cursor) {
+//		if err != nil {
+//			return err
+//		}
+//		...
+//	}
+//
+// When a stream fails or falls silent, Follow continues where it was, on another member if c has a [Transport]. It
+// outlasts an outage of any length.
+//
+// An error is the last element. It is [ErrCursor], the end of ctx, or a failure that a retry would meet again, such as
+// a 404 or a value that does not fit T. The event beside the error has only the Cursor from which to follow again.
+func Follow[T any](ctx context.Context, c *http.Client, url, cursor string) iter.Seq2[Event[T], error] {
+	return func(yield func(Event[T], error) bool) {
+		f := &follower{client: c, url: url, cursor: cursor}
+		err := f.run(ctx, func(id string, data []byte) error {
+			var e struct {
+				Event[T]
+				Error string `json:"error"`
+			}
+			if err := json.Unmarshal(data, &e); err != nil {
+				return fmt.Errorf("the event with the cursor %q can't be decoded: %w", id, err)
+			}
+			if e.Error != "" {
+				return fmt.Errorf("the service can't send the event with the cursor %q: %s", id, e.Error)
+			}
+			if !yield(e.Event, nil) {
+				return errLoopEnded
+			}
+			return nil
+		})
+		if err != errLoopEnded {
+			yield(Event[T]{Cursor: f.cursor}, fmt.Errorf("client: following a feed: %w", err))
+		}
+	}
+}
+
+var errLoopEnded = errors.New("the caller has left its loop")
+
+// follower is the part of [Follow] that does not depend on the type of the events.
+type follower struct {
+	client *http.Client
+	url    string
+	// cursor is the place up to which the caller has got all events.
+	cursor string
+	// member is where the last stream came from, or nil.
+	member *url.URL
+}
+
+// handler gets the id and the data of an event. Its error ends the following.
+type handler func(id string, data []byte) error
+
+// interruption is a failure after which another stream may succeed.
+type interruption struct {
+	error
+	retryAfter time.Duration
+}
+
+// run reads one stream after the other, and returns why it has stopped.
+func (f *follower) run(ctx context.Context, handle handler) error {
+	for failures := 0; ; failures++ {
+		begun := time.Now()
+		err := f.readStream(ctx, handle)
+		interrupted, ok := err.(interruption)
+		if !ok {
+			return err
+		}
+		if time.Since(begun) > longestBackoff {
+			failures = 0
+		}
+		if !sleep(ctx, max(backoff(failures), interrupted.retryAfter)) {
+			if errors.Is(interrupted.error, context.Cause(ctx)) {
+				return interrupted.error
+			}
+			return fmt.Errorf("%w; the last stream: %v", context.Cause(ctx), err)
+		}
+	}
+}
+
+// readStream opens a stream, and reads it to its end. It never returns nil.
+func (f *follower) readStream(ctx context.Context, handle handler) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	response, err := f.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	timer := time.AfterFunc(streamSilence, func() { cancel(silence(streamSilence)) })
+	defer timer.Stop()
+	body := &timedReader{response.Body, timer}
+
+	if response.StatusCode != http.StatusOK {
+		head, _ := io.ReadAll(io.LimitReader(body, smallBody)) // the status decides
+		switch o := judge(response, head); {
+		case o.retryable:
+			return interruption{errors.New(o.describe()), o.retryAfter}
+		case response.StatusCode == http.StatusGone:
+			return fmt.Errorf("%w: %s", ErrCursor, o.describe())
+		default:
+			return errors.New(o.describe())
+		}
+	}
+	if kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")); kind != "text/event-stream" {
+		return fmt.Errorf("the response is of the type %q, and no stream of events", kind)
+	}
+	return f.readEvents(body, handle)
+}
+
+func (f *follower) open(ctx context.Context) (*http.Response, error) {
+	if f.member != nil { // a member that is cut off would open another stream at once, and send nothing
+		ctx = context.WithValue(ctx, followsKey{}, f.member)
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Accept", "text/event-stream")
+	if f.cursor != "" {
+		r.Header.Set("Last-Event-ID", f.cursor)
+	}
+	response, err := f.client.Do(r)
+	if err == nil {
+		if response.Request == nil { // a RoundTripper of the caller has left it out
+			response.Request = r
+		}
+		f.member = response.Request.URL
+		return response, nil
+	}
+	// Do wraps each error in a *url.Error, which would pass for an error of the network.
+	permanent := isTLSMistake(err) || !isTransient(errors.Unwrap(err))
+	if failed, ok := errors.AsType[*failure](err); ok {
+		permanent = failed.permanent
+	}
+	if permanent {
+		return nil, err
+	}
+	return nil, interruption{error: err}
+}
+
+// readEvents parses server-sent events. An event counts only with its closing empty line, so a stream may break anywhere.
+func (f *follower) readEvents(stream io.Reader, handle handler) error {
+	lines := bufio.NewScanner(stream)
+	lines.Buffer(nil, maxEventBytes)
+	var id, kind string
+	var data []byte
+	for len(data) <= maxEventBytes && lines.Scan() {
+		name, value, _ := bytes.Cut(lines.Bytes(), []byte(":"))
+		switch value = bytes.TrimPrefix(value, []byte(" ")); string(name) {
+		case "id":
+			id = string(value)
+		case "event":
+			kind = string(value)
+		case "data":
+			data = append(append(data, value...), '\n')
+		}
+		if len(lines.Bytes()) > 0 {
+			continue
+		}
+		switch {
+		case kind == "error": // if the cause lasts, the next stream is refused with a status that says so
+			return interruption{error: fmt.Errorf("the member has ended the stream: %.1000s", bytes.TrimSpace(data))}
+		case kind == "expired":
+			return ErrCursor
+		case len(data) > 0 && (kind == "" || kind == "message"):
+			if err := handle(id, data); err != nil {
+				return err
+			}
+		}
+		if id != "" {
+			f.cursor = id
+		}
+		id, kind, data = "", "", data[:0]
+	}
+	switch err := lines.Err(); {
+	case len(data) > maxEventBytes || errors.Is(err, bufio.ErrTooLong):
+		return fmt.Errorf("an event is longer than %d bytes", maxEventBytes)
+	case err != nil:
+		return interruption{error: err}
+	}
+	return interruption{error: errors.New("the member has closed the stream")}
+}
+
+// timedReader lets a timer run only during each Read, so that the time in the caller's loop does not count as silence.
+type timedReader struct {
+	io.Reader
+	timer *time.Timer
+}
+
+// Read implements io.Reader.
+func (r *timedReader) Read(p []byte) (int, error) {
+	r.timer.Reset(streamSilence)
+	defer r.timer.Stop()
+	return r.Reader.Read(p)
+}

@@ -1,0 +1,112 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// leastPenalty is for how long requests avoid a member that has failed at once.
+const leastPenalty = time.Second
+
+// members is what all requests of a [Transport] know about the members. It decides where each attempt goes.
+type members struct {
+	// urls have only a scheme and a host, and never change.
+	urls []*url.URL
+
+	mu     sync.Mutex
+	turn   int
+	health []health
+}
+
+// health is the zero value unless the last attempt on a member has failed.
+type health struct {
+	// penalty is as long as that attempt has taken, so a member that hangs is avoided longer than one that refuses.
+	penalty time.Duration
+	// probeAt is when one request may find out whether the member has recovered.
+	probeAt time.Time
+}
+
+func newMembers(urls []string) (*members, error) {
+	if len(urls) == 0 {
+		return nil, errors.New("New needs the URL of at least one member")
+	}
+	m := &members{}
+	for i, text := range urls {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+			strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+			// The text is left out, because it may contain a password.
+			return nil, fmt.Errorf("URL number %d of New must have only a scheme, a host and a port, as https://n1:8080 has", i+1)
+		}
+		if m.find(u) < 0 {
+			m.urls = append(m.urls, &url.URL{Scheme: u.Scheme, Host: u.Host})
+		}
+	}
+	m.health, m.turn = make([]health, len(m.urls)), rand.IntN(len(m.urls))
+	return m, nil
+}
+
+// find returns the member to which a URL belongs, or -1.
+func (m *members) find(u *url.URL) int {
+	return slices.IndexFunc(m.urls, func(member *url.URL) bool {
+		return member.Scheme == u.Scheme && strings.EqualFold(member.Hostname(), u.Hostname()) && port(member) == port(u)
+	})
+}
+
+func port(u *url.URL) string {
+	if u.Scheme == "https" {
+		return cmp.Or(u.Port(), "443")
+	}
+	return cmp.Or(u.Port(), "80")
+}
+
+// first returns the member whose turn it is to get a new request.
+func (m *members) first() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.turn = (m.turn + 1) % len(m.urls)
+	return m.turn
+}
+
+// choose returns the member for an attempt. It prefers them in their order, beginning with from. The request must not
+// go to a member before that member's time in notBefore, so the caller may have to wait.
+func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	best, bestCost := 0, time.Duration(0)
+	for step := range m.urls {
+		i := (from + step) % len(m.urls)
+		h := &m.health[i]
+		wait := max(notBefore[i].Sub(now), 0)
+		if wait == 0 && !h.probeAt.After(now) {
+			if h.penalty > 0 {
+				h.probeAt = now.Add(h.penalty) // other requests stay away while this one finds out
+			}
+			return i
+		}
+		if cost := wait + h.penalty; step == 0 || cost < bestCost {
+			best, bestCost = i, cost
+		}
+	}
+	return best
+}
+
+func (m *members) noteAnswer(member int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.health[member] = health{}
+}
+
+func (m *members) noteFailure(member int, took time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	penalty := min(max(took, leastPenalty), time.Minute)
+	m.health[member] = health{penalty, time.Now().Add(penalty)}
+}

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// outcome is what has come of one attempt: a response or an error.
+type outcome struct {
+	response *http.Response
+	refusal  refusal
+	err      error
+
+	// retryable says that another attempt may fare better. Whether it would be safe is another matter.
+	retryable bool
+	// unapplied says that this attempt has certainly changed nothing.
+	unapplied bool
+	// permanent says that another attempt on the same member would fail in the same way.
+	permanent  bool
+	retryAfter time.Duration
+}
+
+// refusal is the body of a failure, as service.Reply writes it. It is empty for any other body, such as a proxy's.
+type refusal struct {
+	Error   string `json:"error"`
+	Changed string `json:"changed"`
+	Next    string `json:"next"`
+}
+
+// attemptUnapplied is in the advice to a write with a key, whose "changed" is "maybe" only because of earlier attempts.
+const attemptUnapplied = "this attempt has changed nothing"
+
+// judge returns the outcome of an attempt that has got a response, whose body begins with head.
+func judge(response *http.Response, head []byte) outcome {
+	o := outcome{response: response}
+	if response.StatusCode < http.StatusBadRequest {
+		return o
+	}
+	if json.Unmarshal(head, &o.refusal) != nil {
+		o.refusal = refusal{}
+	}
+	if o.refusal.Error != "" && o.refusal.Changed == "" {
+		return o // the error is the program's own, and the key has stored it for every retry
+	}
+	o.retryAfter = parseRetryAfter(response.Header)
+	switch response.StatusCode {
+	case http.StatusServiceUnavailable:
+		// A proxy also sends 503 for a member that has died after it has applied the write, so only the service's own
+		// word counts.
+		o.retryable, o.unapplied = true, o.refusal.Changed == "no" || strings.Contains(o.refusal.Next, attemptUnapplied)
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		o.retryable = true
+	case http.StatusTooManyRequests: // from a proxy that limits the rate
+		o.retryable = response.Header.Get("Retry-After") != ""
+	}
+	return o
+}
+
+// parseRetryAfter returns 0 if the header is missing or invalid.
+func parseRetryAfter(h http.Header) time.Duration {
+	const longest = 365 * 24 * time.Hour
+	text := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {
+		return time.Duration(min(seconds, uint64(longest/time.Second))) * time.Second
+	}
+	at, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date")) // the sender's clock may differ from this machine's
+	if err != nil {
+		now = time.Now()
+	}
+	return min(max(at.Sub(now), 0), longest)
+}
+
+// discard releases an outcome that the caller won't get.
+func (o *outcome) discard() {
+	if o.response != nil {
+		_ = o.response.Body.Close()
+	}
+}
+
+func (o *outcome) describe() string {
+	if o.err != nil {
+		return o.err.Error()
+	}
+	text := fmt.Sprintf("%s answered %d", o.response.Request.URL.Host, o.response.StatusCode)
+	if o.refusal.Error != "" {
+		text += fmt.Sprintf(" (%.1000s)", o.refusal.Error)
+	}
+	return text
+}

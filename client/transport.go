@@ -1,0 +1,165 @@
+package client
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	defaultRetryFor = time.Minute
+	// defaultAttemptTimeout is a little longer than the service's default --request-timeout, within which a member
+	// that runs always answers.
+	defaultAttemptTimeout = 12 * time.Second
+)
+
+// Transport is an [http.RoundTripper] for the members of one service. It may be used concurrently. Set its fields before
+// the first request.
+//
+// A request is for the service if its URL is only a path, or begins with the URL of any member. It then goes to the next
+// member in turn, except for those that have just failed. Other requests are sent as they are, and only once.
+//
+// Every method but GET, HEAD, OPTIONS and TRACE is a write, and gets a new Idempotency-Key unless it has that header.
+// Set your own key if you may repeat the request yourself, for instance after your program has restarted. Set an empty
+// one to send no key.
+//
+// The Transport retries after a failed connection, a member's silence, and the statuses 502, 503 and 504. It does not
+// return to a member before that member's Retry-After has passed. It never retries in these cases:
+//
+//   - The service's own code has refused the request, with whatever status.
+//   - A write has no key, and may have been applied.
+//   - The body has been read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
+//
+// When it stops retrying, it returns the last response or error. A write that has failed with an error may have been
+// applied, unless that error is [ErrNotApplied]. A response has "changed": "no" only if that holds for all attempts.
+//
+// A route that ignores the key would apply a retry again. So a retry says that it is one, and a service.Server refuses
+// its typed commands that have no key. A server of release 7 or before does not, and neither does one of your own: send
+// an empty key to their routes that ignore keys.
+type Transport struct {
+	// RetryFor is for how long after the start of a request another attempt may begin. The default is a minute, and
+	// a negative value means no retries. The request's context may end the attempts earlier.
+	//
+	// The service keeps the keys that the Transport makes only for about RetryFor plus AttemptTimeout. RetryFor must be
+	// less than the time for which the service keeps other keys, which is an hour by default.
+	RetryFor time.Duration
+
+	// AttemptTimeout is how long a member may be silent before the request goes to another member. The default is
+	// 12 seconds. Raise it if a route takes longer to begin its response. It does not limit a stream or a download, nor
+	// a request that could not be retried.
+	AttemptTimeout time.Duration
+
+	// TLSClientConfig is for the connections to the members, for instance with the authority of their certificates.
+	// It is ignored if Base is set.
+	TLSClientConfig *tls.Config
+
+	// Base sends each attempt, and must not repeat writes itself. If it is nil, the Transport has its own connections.
+	Base http.RoundTripper
+
+	members *members
+	clock   groupClock
+	// invalid is the mistake in the arguments of New.
+	invalid error
+
+	connect     sync.Once
+	connections *http.Transport
+}
+
+// New returns a Transport for the members with those URLs, such as "https://n1:8080". The URL of a load balancer will
+// do, too. If there is no URL, or one is invalid, every request fails with an error that says so.
+func New(urls ...string) *Transport {
+	t := &Transport{}
+	t.members, t.invalid = newMembers(urls)
+	return t
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.members == nil {
+		if r.Body != nil {
+			_ = r.Body.Close()
+		}
+		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), permanent: true}
+	}
+	if r.URL.Host != "" && t.members.find(r.URL) < 0 {
+		return t.base().RoundTrip(withKeyOfRedirect(r))
+	}
+	return newCall(t, r).run()
+}
+
+// CloseIdleConnections closes the connections that no request is using. [http.Client.CloseIdleConnections] calls it.
+func (t *Transport) CloseIdleConnections() {
+	if base, ok := t.base().(interface{ CloseIdleConnections() }); ok {
+		base.CloseIdleConnections()
+	}
+}
+
+func (t *Transport) retryFor() time.Duration { return cmp.Or(t.RetryFor, defaultRetryFor) }
+
+func (t *Transport) attemptTimeout() time.Duration {
+	return cmp.Or(max(t.AttemptTimeout, 0), defaultAttemptTimeout)
+}
+
+func (t *Transport) base() http.RoundTripper {
+	if t.Base != nil {
+		return t.Base
+	}
+	t.connect.Do(func() {
+		t.connections = &http.Transport{
+			Proxy:               http.ProxyFromEnvironment,
+			DialContext:         (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
+			TLSClientConfig:     t.TLSClientConfig.Clone(),
+			TLSHandshakeTimeout: 10 * time.Second,
+			ForceAttemptHTTP2:   true,
+			// Without pings, later attempts would keep using an HTTP/2 connection to a machine that is gone.
+			HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second},
+			// In HTTP/1 each concurrent request has a connection, and the default of net/http keeps only two.
+			MaxIdleConnsPerHost: 1024,
+			IdleConnTimeout:     90 * time.Second,
+		}
+	})
+	return t.connections
+}
+
+// ErrNotApplied is in the error of a request if none of its attempts can have changed anything. After any other error,
+// a write may have been applied.
+var ErrNotApplied = errors.New("the request has changed nothing")
+
+// failure is the error of a request.
+type failure struct {
+	cause    error
+	attempts int
+	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
+	maybeApplied bool
+	// permanent says that the request would fail in the same way later.
+	permanent bool
+}
+
+// Error implements error.
+func (f *failure) Error() string {
+	outcome := ErrNotApplied.Error()
+	if f.maybeApplied {
+		outcome = "the write may have been applied, so read the state before you repeat it with another key"
+	}
+	if f.attempts > 1 {
+		return fmt.Sprintf("client: after %d attempts: %v; %s", f.attempts, f.cause, outcome)
+	}
+	return fmt.Sprintf("client: %v; %s", f.cause, outcome)
+}
+
+// Unwrap is for [errors.Is].
+func (f *failure) Unwrap() error { return f.cause }
+
+// Is is for [errors.Is].
+func (f *failure) Is(target error) bool { return target == ErrNotApplied && !f.maybeApplied }
+
+// Timeout is for [url.Error.Timeout], which looks no deeper.
+func (f *failure) Timeout() bool {
+	cause, ok := errors.AsType[net.Error](f.cause)
+	return ok && cause.Timeout()
+}
