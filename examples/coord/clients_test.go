@@ -1,95 +1,44 @@
 package main
 
 import (
-	"bufio"
-	"context"
-	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/typed"
 )
 
-// client calls one process, and goes on to the next when that fails.
-type client struct {
-	t    *testing.T
-	urls []string
-	at   int
+// user is a client of one tenant, or of the only group.
+type user struct {
+	t      *testing.T
+	client *http.Client
+	base   string
 }
 
-func (c *client) send(
-	ctx context.Context, method, path, body string, h http.Header,
-) *http.Response {
-	request, err := http.NewRequestWithContext(ctx, method, c.urls[c.at%len(c.urls)]+path,
-		strings.NewReader(body))
-	if err != nil {
-		panic(err)
+// succeeds reports whether a request has succeeded. Only the store may refuse it, so no outcome is unknown.
+func succeeds[T any](u *user, method, path, body string, result *T) bool {
+	err := call(u.t.Context(), u.client, method, u.base+path, body, result)
+	if u.t.Context().Err() == nil && !errors.Is(err, errRevision) && !errors.Is(err, errNoKey) && !errors.Is(err, errNoLease) {
+		assert.NoError(u.t, err)
 	}
-	request.Header = h
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return &http.Response{StatusCode: http.StatusBadGateway, Body: http.NoBody}
-	}
-	return response
+	return err == nil
 }
 
-func (c *client) moveOn() {
-	c.at++
-	time.Sleep(20 * time.Millisecond)
-}
-
-// call repeats a request with one key until it has an answer, so no outcome is unknown. It reports
-// whether the request has succeeded.
-func (c *client) call(method, path, body string, result any) bool {
-	header := http.Header{"Idempotency-Key": {rand.Text()}}
-	for ctx := c.t.Context(); ctx.Err() == nil; c.moveOn() {
-		response := c.send(ctx, method, path, body, header)
-		text, err := io.ReadAll(response.Body)
-		_ = response.Body.Close()
-		switch status := response.StatusCode; {
-		case err != nil || status >= 502 && status <= 504:
-		case status == http.StatusOK:
-			return assert.NoError(c.t, json.Unmarshal(text, result))
-		default:
-			assert.Contains(c.t, []int{404, 412}, status, "%s %s: %s", method, path, text)
-			return false
+// watch follows the feed until the test ends.
+func (u *user) watch(prefix string, after typed.Cursor, into *record) {
+	ctx := u.t.Context()
+	for e, err := range client.Follow[Item](ctx, u.client, u.base+"/watch?prefix="+prefix, string(after)) {
+		if ctx.Err() == nil && assert.NoError(u.t, err) {
+			into.add(typed.Event[Item]{Cursor: typed.Cursor(e.Cursor), Time: e.Time, Key: e.Key, Value: e.Value, History: e.History})
 		}
-	}
-	return false
-}
-
-// watch reads the stream as a browser does, until the test ends.
-func (c *client) watch(prefix string, after typed.Cursor, into *record) {
-	for ctx := c.t.Context(); ctx.Err() == nil; c.moveOn() {
-		response := c.send(ctx, "GET", "/watch?prefix="+prefix, "",
-			http.Header{"Last-Event-Id": {string(after)}})
-		assert.NotEqual(c.t, http.StatusGone, response.StatusCode)
-		fields := map[string]string{}
-		for lines := bufio.NewScanner(response.Body); lines.Scan(); {
-			if name, value, _ := strings.Cut(lines.Text(), ": "); name != "" {
-				fields[name] = value
-				continue
-			}
-			if fields["id"] != "" {
-				after = typed.Cursor(fields["id"])
-			}
-			if fields["data"] != "" && fields["event"] == "" {
-				var event typed.Event[Item]
-				assert.NoError(c.t, json.Unmarshal([]byte(fields["data"]), &event))
-				into.add(event)
-			}
-			clear(fields)
-		}
-		_ = response.Body.Close()
 	}
 }
 

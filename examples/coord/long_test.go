@@ -17,6 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/internal/netproxy"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/typed"
@@ -38,6 +39,7 @@ type trial struct {
 	t        *testing.T
 	machines []*machine
 	base     string
+	user     *user
 	hook     hook
 	began    time.Time
 	stopping atomic.Bool
@@ -56,18 +58,21 @@ func runThroughFaults(t *testing.T, base string) {
 	t.Cleanup(network.Close)
 	r.machines = startMachines(t, network, receiver.URL, base != "")
 	r.bootstrap()
+	transport := client.New(r.machines[0].url, r.machines[1].url, r.machines[2].url)
+	transport.RetryFor = launch.Patience
+	r.user = &user{t, &http.Client{Transport: transport}, base}
 
 	var clients, watchers sync.WaitGroup
 	t.Cleanup(func() { r.stopping.Store(true); clients.Wait(); watchers.Wait() })
 	var listing Listing
-	require.True(t, r.client(0).call("GET", "/keys", "", &listing))
+	require.True(t, succeeds(r.user, "GET", "/keys", "", &listing))
 	prefixes, watched := []string{"", "", "", "locks/"}, make([]record, 4)
 	for i, prefix := range prefixes {
-		watchers.Go(func() { r.client(i).watch(prefix, listing.Cursor, &watched[i]) })
+		watchers.Go(func() { r.user.watch(prefix, listing.Cursor, &watched[i]) })
 	}
 	for i := range 3 {
 		clients.Go(func() { r.useKeys(i) })
-		clients.Go(func() { r.useLocks(i) })
+		clients.Go(r.useLocks)
 	}
 
 	r.awaitProgress("at the start")
@@ -81,7 +86,7 @@ func runThroughFaults(t *testing.T, base string) {
 	network.Hold(leader.id, netproxy.Any)
 	network.Hold(netproxy.Any, leader.id)
 	rev := r.awaitProgress("in a partition")
-	for i := range 3 { // one of them has to leave the member that is cut off
+	for i := range 3 { // those on the former leader have to leave it
 		launch.Await(t, "a watcher in a partition", func() error { return watched[i].reached(rev) })
 	}
 	network.Heal()
@@ -97,7 +102,7 @@ func runThroughFaults(t *testing.T, base string) {
 
 	for _, m := range r.machines {
 		r.awaitSpare()
-		require.False(t, r.client(0).call("GET", "/keys/upgraded", "", new(Item)))
+		require.False(t, succeeds(r.user, "GET", "/keys/upgraded", "", new(Item)))
 		m.Stop()
 		m.start(2)
 	}
@@ -107,13 +112,13 @@ func runThroughFaults(t *testing.T, base string) {
 
 	launch.Await(t, "the new alarm, and the end of all locks", func() error {
 		var all Listing
-		r.client(0).call("GET", "/keys", "", &all)
+		succeeds(r.user, "GET", "/keys", "", &all)
 		if !slices.Equal(slices.Sorted(maps.Keys(all.Items)), []string{"shared", "upgraded"}) {
 			return fmt.Errorf("the keys are %v", all.Items)
 		}
 		return nil
 	})
-	last, _ := r.write(r.client(0), Write{Key: "locks/last"})
+	last, _ := r.write(Write{Key: "locks/last"})
 	launch.Await(t, "the webhook", func() error { return r.hook.reached(last.Rev) })
 	events := r.hook.all()
 	for i, prefix := range prefixes {
@@ -126,18 +131,14 @@ func runThroughFaults(t *testing.T, base string) {
 	r.check(events)
 }
 
-func (r *trial) client(first int) *client {
-	c := &client{t: r.t, at: first}
-	for _, m := range r.machines {
-		c.urls = append(c.urls, m.url+r.base)
-	}
-	return c
-}
-
 // ask sends one request to a machine, and returns an error unless that succeeds.
 func (r *trial) ask(m *machine, method, path string) error {
-	c := client{urls: []string{m.url}}
-	response := c.send(r.t.Context(), method, path, "", http.Header{})
+	request, err := http.NewRequestWithContext(r.t.Context(), method, m.url+path, nil)
+	require.NoError(r.t, err)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s answers %s with %d", m.id, path, response.StatusCode)
@@ -189,12 +190,12 @@ func (r *trial) awaitProgress(when string) (rev uint64) {
 	return rev
 }
 
-func (r *trial) write(c *client, w Write) (item Item, ok bool) {
+func (r *trial) write(w Write) (item Item, ok bool) {
 	body := fmt.Sprintf(`{"value":%q,"lease":%d}`, w.Value, w.Lease)
 	if w.If != nil {
 		body = fmt.Sprintf(`{"value":%q,"lease":%d,"if":%d}`, w.Value, w.Lease, *w.If)
 	}
-	if ok = c.call("POST", "/keys/"+w.Key, body, &item); ok {
+	if ok = succeeds(r.user, "POST", "/keys/"+w.Key, body, &item); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.written[item.Rev] = w
@@ -204,25 +205,25 @@ func (r *trial) write(c *client, w Write) (item Item, ok bool) {
 
 // useKeys reads, sets and swaps one key. A read has no input, and a refusal has an empty output.
 func (r *trial) useKeys(id int) {
-	c, known := r.client(id), uint64(0)
+	known := uint64(0)
 	for i := 0; !r.stopping.Load(); i++ {
 		op := porcupine.Operation{ClientId: id, Call: int64(time.Since(r.began))}
 		var item Item
 		if kind := rand.IntN(3); kind == 0 {
-			c.call("GET", "/keys/shared", "", &item)
+			succeeds(r.user, "GET", "/keys/shared", "", &item)
 		} else {
 			w := Write{Key: "shared", Value: fmt.Sprint(id, "-", i)}
 			if kind == 1 {
 				w.If = new(known)
 			}
 			op.Input = w
-			item, _ = r.write(c, w)
+			item, _ = r.write(w)
 		}
 		op.Output, op.Return, known = item, int64(time.Since(r.began)), max(known, item.Rev)
 		r.mu.Lock()
 		r.history = append(r.history, op)
 		r.mu.Unlock()
-		c.moveOn()
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 
@@ -242,15 +243,15 @@ var register = porcupine.Model{
 }
 
 // useLocks takes a lock, renews its lease a few times, and then lets that expire.
-func (r *trial) useLocks(id int) {
-	for c := r.client(id); !r.stopping.Load(); c.moveOn() {
+func (r *trial) useLocks() {
+	for !r.stopping.Load() {
 		var lease Lease
-		c.call("POST", fmt.Sprintf("/leases?ttl=%dms", 300+rand.IntN(1200)), "", &lease)
-		_, held := r.write(c, Write{Key: fmt.Sprint("locks/", rand.IntN(3)), Lease: lease.ID,
+		succeeds(r.user, "POST", fmt.Sprintf("/leases?ttl=%dms", 300+rand.IntN(1200)), "", &lease)
+		_, held := r.write(Write{Key: fmt.Sprint("locks/", rand.IntN(3)), Lease: lease.ID,
 			If: new(uint64)})
 		for renewals := rand.IntN(3); held && renewals > 0; renewals-- {
 			time.Sleep(200 * time.Millisecond)
-			held = c.call("POST", fmt.Sprint("/leases/", lease.ID), "", &lease)
+			held = succeeds(r.user, "POST", fmt.Sprint("/leases/", lease.ID), "", &lease)
 		}
 		r.mu.Lock()
 		r.ends[lease.ID] = lease.Ends
@@ -263,7 +264,8 @@ func (r *trial) useLocks(id int) {
 func (r *trial) check(events []typed.Event[Item]) {
 	t, holders, expired := r.t, map[string]uint64{}, 0
 	for i, e := range events {
-		require.EqualValues(t, i+1, e.Value.Rev, "the webhook gets each change, in order")
+		require.Regexp(t, fmt.Sprint("^", i+1, "-"), e.Cursor, "the webhook gets each change, in order")
+		require.GreaterOrEqual(t, e.Value.Rev, events[max(i-1, 0)].Value.Rev)
 		switch w, holder := r.written[e.Value.Rev], holders[e.Key]; {
 		case e.Value.Deleted:
 			expired++

@@ -6,12 +6,12 @@
 //	curl -d ttl=30s localhost:8080/leases                      # {"id":3,...}
 //	curl -d '{"if":0,"lease":3}' localhost:8080/keys/locks/db  # takes the lock, or fails with 412
 //	curl -X POST localhost:8080/leases/3                       # keeps it for another 30 s
+//	go run ./examples/coord lock locks/db http://localhost:8080  # waits for the lock, and holds it until Ctrl-C
 //
 // With --tenants each tenant has a group. PUT /tenants/NAME creates one, and its routes are there.
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"flag"
@@ -19,9 +19,11 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"strconv"
 	"time"
 
+	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service"
@@ -31,7 +33,7 @@ import (
 var (
 	config  = service.Flags(flag.CommandLine, service.Config{Name: "coord"})
 	tenants = flag.Bool("tenants", false, "run one group for each tenant")
-	webhook = flag.String("webhook", "", "a URL to which all changes are posted")
+	hookURL = flag.String("webhook", "", "a URL to which all changes are posted")
 )
 
 func main() {
@@ -43,8 +45,11 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	if *webhook != "" {
-		changes.Deliver("webhook", post)
+	if flag.Arg(0) == "lock" && flag.NArg() > 1 {
+		return holdLock(ctx, flag.Arg(1), flag.Args()[2:])
+	}
+	if *hookURL != "" {
+		changes.Deliver("webhook", webhook{url: *hookURL}.post)
 	}
 	if !*tenants {
 		return service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) {
@@ -58,6 +63,16 @@ func run(ctx context.Context) error {
 		routes(mux, "/tenants/{name}", func(r *http.Request) typed.Target {
 			return c.Group(r.PathValue("name"))
 		})
+	})
+}
+
+// holdLock is the command "lock KEY URL...". It prints the fencing token once it has the lock.
+func holdLock(ctx context.Context, key string, urls []string) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	return withLock(ctx, &http.Client{Transport: client.New(urls...)}, key, func(ctx context.Context, token uint64) {
+		fmt.Println(token)
+		<-ctx.Done()
 	})
 }
 
@@ -86,32 +101,10 @@ func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Tar
 	})
 	mux.HandleFunc("POST "+base+"/leases/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no lease has the ID 0
-		lease, err := renew.Do(r.Context(), group(r), id)
+		lease, err := renew.Do(r.Context(), group(r), id, service.Key(r, ""))
 		service.Reply(w, lease, err)
 	})
 	mux.HandleFunc("GET "+base+"/watch", func(w http.ResponseWriter, r *http.Request) {
 		service.Events(w, r, changes, group(r), r.FormValue("prefix"))
 	})
-}
-
-// post sends changes to the webhook. After an error it is called with them again.
-func post(ctx context.Context, group string, events []typed.Event[Item]) error {
-	body, err := json.Marshal(map[string]any{"group": group, "events": events})
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(ctx, "POST", *webhook, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("the webhook has answered %s", response.Status)
-	}
-	return nil
 }

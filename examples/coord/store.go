@@ -13,19 +13,20 @@ import (
 
 // Store is the replicated state: all of it, or that of one tenant.
 type Store struct {
-	Rev     uint64 // counts the changes
 	Items   typed.Map[string, Item]
 	Changes typed.Log[Item]
 
 	Leases    typed.Map[uint64, Lease]
 	Deadlines typed.Map[string, Lease]    // the same, in the order of their ends
 	Held      typed.Map[string, struct{}] // "ID/KEY" for each key with a lease
+
+	counter // only for the data of an earlier release
 }
 
 // Item is what a key holds, or a change of that.
 type Item struct {
 	Value   string `json:"value"`
-	Rev     uint64 `json:"rev"`
+	Rev     uint64 `json:"rev"` // from the log's index, which a restore does not take back
 	Lease   uint64 `json:"lease,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"`
 }
@@ -59,8 +60,8 @@ var (
 	errRevision = service.Error(http.StatusPreconditionFailed, "the key has another revision")
 	errTTL      = service.Error(http.StatusBadRequest, "need a positive ttl, such as ttl=10s")
 
-	app     = typed.New[Store](typed.Errors(errNoKey, errNoLease, errRevision, errTTL))
-	write   = typed.Command(app, "write", (*Store).Write)
+	app     = typed.New[Store](typed.Atomic(), typed.Errors(errNoKey, errNoLease, errRevision, errTTL))
+	write   = typed.Command(app, "write2", (*Store).Write, typed.Since(1), replacesCountedWrite)
 	grant   = typed.Command(app, "grant", (*Store).Grant)
 	renew   = typed.Command(app, "renew", (*Store).Renew)
 	get     = typed.Query(app, "get", (*Store).Get)
@@ -71,6 +72,11 @@ var (
 
 // Write changes a key, if its conditions hold.
 func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
+	s.ByIndex = true
+	return s.write(e, w)
+}
+
+func (s *Store) write(e raft.Entry, w Write) (Item, error) {
 	old, exists := s.Items.Get(w.Key)
 	lease, _ := s.Leases.Get(w.Lease)
 	switch {
@@ -88,8 +94,7 @@ func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
 
 // change is the only way in which keys change, so watchers and the webhook see everything.
 func (s *Store) change(e raft.Entry, key string, item Item) Item {
-	s.Rev++
-	item.Rev = s.Rev
+	item.Rev = s.revision(e)
 	if old, _ := s.Items.Get(key); old.Lease != 0 {
 		s.Held.Delete(heldBy(old.Lease) + key)
 	}
