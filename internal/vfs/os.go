@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,8 +104,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	f, err := lockFile(name)
 	if err != nil {
 		if errors.Is(err, ErrLocked) {
-			by, _ := os.ReadFile(name) // best effort: it only improves the message
-			err = fmt.Errorf("%w by %s", ErrLocked, cmp.Or(string(by), "another process"))
+			err = lockedBy(name)
 		}
 		if isLink(name) {
 			err = errLink

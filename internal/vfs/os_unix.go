@@ -25,12 +25,21 @@ func isOpen(error) bool { return false }
 // lockFile opens name and locks it with flock. The lock belongs to this open file: a second attempt
 // fails in the same process too, and the end of the process releases it.
 func lockFile(name string) (*os.File, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, fileMode)
+	return openLocked(name, os.O_RDWR|os.O_CREATE, syscall.LOCK_EX)
+}
+
+// lockFileForReading is like lockFile, but takes a shared lock, and needs no permission to write.
+func lockFileForReading(name string) (*os.File, error) {
+	return openLocked(name, os.O_RDONLY|syscall.O_NONBLOCK, syscall.LOCK_SH)
+}
+
+func openLocked(name string, flags, how int) (*os.File, error) {
+	f, err := os.OpenFile(name, flags|syscall.O_NOFOLLOW, fileMode)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err = syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
 		if err != syscall.EINTR {
 			break
 		}

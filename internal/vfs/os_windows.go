@@ -48,12 +48,20 @@ func isOpen(err error) bool { return errors.Is(err, errorSharingViolation) }
 // lockFile opens name so that others can read it, but not open it for writing. It opens a symbolic
 // link itself, not its target.
 func lockFile(name string) (*os.File, error) {
+	return openLocked(name, syscall.GENERIC_READ|syscall.GENERIC_WRITE, syscall.OPEN_ALWAYS)
+}
+
+// lockFileForReading is like lockFile, but admits other readers, and needs no permission to write.
+func lockFileForReading(name string) (*os.File, error) {
+	return openLocked(name, syscall.GENERIC_READ, syscall.OPEN_EXISTING)
+}
+
+func openLocked(name string, access, creation uint32) (*os.File, error) {
 	path, err := syscall.UTF16PtrFromString(name)
 	if err != nil {
 		return nil, err
 	}
-	h, err := syscall.CreateFile(path, syscall.GENERIC_READ|syscall.GENERIC_WRITE,
-		syscall.FILE_SHARE_READ, nil, syscall.OPEN_ALWAYS,
+	h, err := syscall.CreateFile(path, access, syscall.FILE_SHARE_READ, nil, creation,
 		syscall.FILE_ATTRIBUTE_NORMAL|syscall.FILE_FLAG_OPEN_REPARSE_POINT, 0)
 	if errors.Is(err, errorSharingViolation) {
 		return nil, ErrLocked

@@ -1,10 +1,12 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"syscall"
+	"os"
 )
 
 // ReadOnly returns the operating system's file system, for inspecting a store without modifying it. Changes appear to
@@ -40,14 +42,29 @@ func (readOnly) Remove(string) error         { return nil }
 func (readOnly) SyncDir(string) error        { return nil }
 func (readOnly) OpenDir(string) (Dir, error) { return discardingFile{}, nil }
 
-// Lock returns a dummy lock where no process can write: on a disk that is mounted read-only, and in a directory that
-// does not exist.
-func (r readOnly) Lock(name, holder string) (Lock, error) {
-	l, err := r.FS.Lock(name, holder)
-	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrNotExist) {
+// Lock takes a lock that excludes writers, but no other readers. It neither creates nor writes the lock file. If that
+// file is missing, no process has the lock.
+func (readOnly) Lock(name, _ string) (Lock, error) {
+	f, err := lockFileForReading(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return discardingFile{}, nil
+	case errors.Is(err, ErrLocked):
+		err = lockedBy(name)
+	case err == nil:
+		return osLock{f}, nil
 	}
-	return l, err
+	return nil, pathError("lock", name, wrapShortage(err))
+}
+
+// lockedBy returns [ErrLocked] with the holder of the lock, as far as that can be found out.
+func lockedBy(name string) error {
+	if f, err := lockFileForReading(name); err == nil { // a reader leaves the name of the last writer in the file
+		_ = unlockFile(f)
+		return fmt.Errorf("%w by a program that reads the directory", ErrLocked)
+	}
+	by, _ := os.ReadFile(name)
+	return fmt.Errorf("%w by %s", ErrLocked, cmp.Or(string(by), "another process"))
 }
 
 // discardingFile is a file that discards all writes. If file is nil, it reads as an empty file.
