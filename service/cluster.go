@@ -38,6 +38,9 @@ func RunCluster[S any](
 ) error {
 	c := *config
 	c.Node.Version = app.Version()
+	if c.inspects() {
+		return c.inspect(ctx, app.NewMachine())
+	}
 	if err := c.checkCluster(); err != nil {
 		return bridge.Setting(err)
 	}

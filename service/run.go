@@ -40,12 +40,15 @@ import (
 // With --witness or Node.Witness, the member votes and keeps the log, but has no state. Run does
 // not call routes then. Their requests get the status 503, and so does /raft/readyz; to wait for a
 // witness, ask /raft/readyz?witness=true. Node.Peers must give it the priority [raft.Witness].
+//
+// If the flags on the command line are followed by "inspect state", "inspect log" or "inspect verify", Run starts no
+// member. It prints or verifies a backup or the data of a stopped member, and returns. "inspect help" has the details.
 func Run[S any](
 	ctx context.Context, c *Config, app *typed.App[S], routes func(*node.Node, *http.ServeMux),
 ) error {
 	own := *c
 	own.Node.Version = app.Version()
-	if own.Node.Witness {
+	if own.Node.Witness && !own.inspects() {
 		return RunMachine(ctx, &own, nil, routes)
 	}
 	return RunMachine(ctx, &own, app.NewMachine(), routes)
@@ -57,6 +60,9 @@ func RunMachine(
 	ctx context.Context, config *Config, m fsm.StateMachine, routes func(*node.Node, *http.ServeMux),
 ) error {
 	c := *config
+	if c.inspects() {
+		return c.inspect(ctx, m)
+	}
 	c.Node.StateMachine = m
 	return c.run(ctx, c.launch, func(b Backend, mux *http.ServeMux) { routes(b.(*node.Node), mux) })
 }

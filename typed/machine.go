@@ -36,6 +36,8 @@ type machine struct {
 
 	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
 	running raft.Entry
+	// runs counts the committed commands that were not answered from the table of keys.
+	runs uint64
 	// savepoint holds the state from before the atomic command or trial that is running.
 	savepoint savepoint
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
@@ -160,7 +162,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 // run calls the method of a committed command. The entry alone decides whether a failure is rolled back, so that every
 // program and every replay gets the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
-	if c.refusal != nil {
+	if m.runs++; c.refusal != nil {
 		return bytes.Clone(c.refusal), nil // the entry's memory belongs to the log
 	}
 	if !c.atomic {

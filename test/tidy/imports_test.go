@@ -123,15 +123,21 @@ var mayImport = map[string][]string{
 	// rafttest, the transports and autopilot: only in tests
 	"internal/bridge": {"raft", "fsm"},
 	"typed": {
-		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "rafttest", "transport", "autopilot",
+		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "typed/internal/dump", "rafttest", "transport", "autopilot",
 		"transport/tcptransport", "internal/bridge", "snapshot", // snapshot: only in tests
 	},
 	"typed/internal/pack":  {"typed/internal/btree"},
 	"typed/internal/btree": nil,
+	"typed/internal/dump":  {"typed/internal/pack"},
+	"service/internal/inspect": {
+		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
+		"internal/member/apply", "internal/message", "internal/vfs",
+		"node", "fsm", "transport", "typed", // only in tests
+	},
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
-		"service/internal/owner", "internal/vfs", "service/internal/statefulset",
+		"service/internal/inspect", "service/internal/owner", "internal/vfs", "service/internal/statefulset",
 		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither

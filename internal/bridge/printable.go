@@ -1,0 +1,50 @@
+package bridge
+
+import (
+	"io"
+
+	"github.com/jraft-go/jraft/fsm"
+)
+
+// Printable is a state machine of package typed, which can print its data for an operator. Such a machine has no side
+// effects unless a member runs it.
+type Printable interface {
+	fsm.StateMachine
+	// Blank returns a new, empty state machine of the same application.
+	Blank() Printable
+	// PrintState writes the state as one JSON value, piece by piece.
+	PrintState(w io.Writer) error
+	// PrintCommand describes the data of an entry. It does not depend on the state.
+	PrintCommand(cmd []byte) PrintedCommand
+	// PrintReply describes the result of Apply. The text says why the command was refused or rejected.
+	PrintReply(value any) (outcome Outcome, text string)
+	// Runs grows whenever a command runs, and not when its retry is answered from the table of keys.
+	Runs() uint64
+}
+
+// PrintedCommand is a command as an operator sees it.
+type PrintedCommand struct {
+	// Name is empty if the command can't be decoded.
+	Name string
+	// Kind is "command", "alarm", or "library" for a command that the application has not registered itself.
+	Kind string
+	// Key is the hash of the idempotency key, or nil.
+	Key []byte
+	// Argument is JSON. It is nil if the command has no argument, or if Err is set.
+	Argument []byte
+	// Err says why this program can't decode the command.
+	Err error
+}
+
+// Outcome says what has come of an entry.
+type Outcome string
+
+// These are the outcomes, as they are printed.
+const (
+	Applied  Outcome = "applied"
+	Refused  Outcome = "refused"  // the method has returned an error
+	Repeated Outcome = "repeated" // a retry was answered from the table of keys or sessions
+	Rejected Outcome = "rejected" // the library has not called the method
+	Panicked Outcome = "panicked"
+	Failed   Outcome = "failed" // this program can't apply the entry
+)

@@ -1,0 +1,142 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// Stopped is one group in the data directory of a stopped member or Host, opened for reading. No member can start in
+// the directory until Close is called.
+type Stopped struct {
+	*Report
+	log       logmanager.Store // nil if the log can't be opened
+	snapshots *snapshot.Files
+}
+
+// OpenStopped opens a data directory, and changes nothing in it. The function choose selects one of the directory's
+// groups. Damage is in the report, as for [Inspect], and every snapshot is verified.
+func OpenStopped(
+	dir string, choose func([]raft.GroupID) (raft.GroupID, error), logger *slog.Logger,
+) (*Stopped, error) {
+	s := &Stopped{}
+	open := s.openMember
+	if IsHost(dir) {
+		open = s.openHosted
+	}
+	if err := open(Dir{Path: dir, Logger: logger, ReadOnly: true}, choose); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) (err error) {
+	if s.Report, err = Inspect(d.Path, true, d.Logger); err != nil {
+		return err
+	}
+	if s.Member.Group == "" {
+		return errors.Join(errors.New("neither the log nor a snapshot names a group"), s.LogError)
+	}
+	if _, err := choose([]raft.GroupID{s.Member.Group}); err != nil {
+		return err
+	}
+	d.Member, d.Logger = s.Member, nil // Inspect has logged what there is to log
+	if err := s.openSnapshots(d); err != nil || s.LogError != nil {
+		return err
+	}
+	d.Covered = func(raft.GroupID) raft.Index { return s.newest().Last.Index }
+	log, err := d.OpenLog()
+	if err != nil {
+		return err
+	}
+	s.log = log
+	return s.load(log) // a member may have run since Inspect released the lock
+}
+
+func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) error {
+	var groups []raft.GroupID
+	log, err := d.openShared()
+	s.Report = &Report{LogError: err}
+	if err == nil {
+		s.log, groups = log, log.Groups()
+	} else if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
+		groups, err = d.groupsWithSnapshots()
+	}
+	if err != nil {
+		return err
+	}
+	group, err := choose(groups)
+	if err != nil {
+		return err
+	}
+	folder := d.folderOf(group)
+	s.Member, folder.Logger = folder.Member, nil
+	if err := s.readSnapshots(folder, true); err != nil {
+		return err
+	}
+	if err := s.openSnapshots(folder); err != nil || s.LogError != nil {
+		return err
+	}
+	return s.load(log)
+}
+
+func (s *Stopped) openSnapshots(d Dir) (err error) {
+	if d.Member.ID == "" {
+		d.Member.ID = "unknown" // the store needs an id, but only to record it in new snapshots
+	}
+	s.snapshots, err = d.OpenSnapshots()
+	return err
+}
+
+// OpenSnapshot opens one of the report's snapshots.
+func (s *Stopped) OpenSnapshot(last raft.LogID) (snapshot.Reader, error) {
+	return s.snapshots.Open(last)
+}
+
+// readBytes is how much of the log is in memory at a time.
+const readBytes = 1 << 20
+
+// Entries calls visit for the entries from first to last, inclusive, and returns its first error. The log must have
+// these entries.
+func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error) error {
+	if first <= last && s.LogError != nil {
+		return s.LogError
+	}
+	var entries []raft.Entry
+	for ; first <= last; first += raft.Index(len(entries)) {
+		var err error
+		if entries, err = s.log.Read(s.Member.Group, first, last, readBytes, entries[:0]); err != nil {
+			return err
+		}
+		for i := range entries {
+			if err := visit(&entries[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Committed returns the last entry of which the directory proves that it is committed. A member does not store the
+// commit index. But a snapshot covers only committed entries, and nobody can replace the entries of a sole voter.
+func (s *Stopped) Committed() raft.Index {
+	if c := &s.Configuration; !c.Joint() && len(c.Voters) == 1 && c.Voters[0].ID == s.Member.ID {
+		return s.Last.Index
+	}
+	return s.newest().Last.Index
+}
+
+// Close releases the directory.
+func (s *Stopped) Close() (err error) {
+	if s.snapshots != nil {
+		err = s.snapshots.Close()
+	}
+	if s.log != nil {
+		err = errors.Join(err, s.log.Close())
+	}
+	return err
+}

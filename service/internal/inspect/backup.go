@@ -1,0 +1,140 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+func (r *request) printBackup() error {
+	var restored *replay
+	_, err := r.eachBackup(false, func(b snapshot.Staged, group raft.GroupID) (err error) {
+		if restored, err = r.restore(b); err == nil {
+			meta := b.Meta()
+			r.note("the state of group %s after entry %d, of %s", group, meta.Last.Index,
+				meta.Time.UTC().Format(time.RFC3339))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return restored.printState()
+}
+
+func (r *request) verifyBackup() error {
+	var groups atomic.Int64
+	cluster, err := r.eachBackup(r.group == "", func(b snapshot.Staged, _ raft.GroupID) (err error) {
+		if groups.Add(1); r.Machine != nil {
+			_, err = r.restore(b)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	what, checked := "1 group", "this program can restore it"
+	if n := groups.Load(); n != 1 {
+		what = fmt.Sprintf("%d groups", n)
+	}
+	if r.Machine == nil {
+		checked = "only its checksums were checked, because the state machine is not from package typed"
+	}
+	_, err = fmt.Fprintf(r.out, "ok: the backup of %s of cluster %q is intact, and %s\n", what, cluster, checked)
+	return err
+}
+
+func (r *request) restore(b snapshot.Staged) (*replay, error) {
+	p := r.newReplay()
+	if err := p.applier.Restore(b); err != nil {
+		return nil, p.explain(err)
+	}
+	if bridge.Find[bridge.Staged](p.machine).AwaitsBackup() {
+		return nil, errors.New("the backup is of a group whose restore was unfinished, and has no data")
+	}
+	return p, nil
+}
+
+// eachBackup calls use with the verified backup of the chosen group, or concurrently with those of all groups. It
+// returns the name of their cluster.
+func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
+	in := r.Stdin
+	var file *os.File
+	if r.path != "-" {
+		if file, err = os.Open(r.path); err != nil {
+			return "", errors.Unwrap(err)
+		}
+		defer file.Close()
+		in = file
+	}
+	b, archive, err := backupfile.OpenEither(in)
+	if err != nil {
+		return "", err
+	}
+	if archive == nil {
+		if _, err := r.chooseGroup([]raft.GroupID{b.Group}); err != nil {
+			return "", err
+		}
+		return b.Cluster, r.useBackup(b, uncompressedFile(file), use)
+	}
+
+	defer archive.Close()
+	var chosen raft.GroupID
+	if !all {
+		chosen, err = r.chooseGroup(archive.Groups)
+	}
+	if len(archive.Missing) > 0 && (all || err != nil) {
+		err = errors.Join(err, fmt.Errorf("the backup is partial: it lacks the groups %s", some(archive.Missing)))
+	}
+	if err != nil {
+		return "", err
+	}
+	return archive.Cluster, archive.Each(func(b *backupfile.Backup) error {
+		if !all && b.Group != chosen {
+			return nil
+		}
+		return r.useBackup(b, nil, use)
+	})
+}
+
+// uncompressedFile returns f if a backup can be read from it in place, and otherwise nil. f may be nil.
+func uncompressedFile(f *os.File) io.ReaderAt {
+	if f == nil {
+		return nil
+	}
+	if _, err := snapshot.SizeOfExport(io.NewSectionReader(f, 0, 1<<62)); err != nil { // a pipe fails, too
+		return nil
+	}
+	return f
+}
+
+func (r *request) useBackup(
+	b *backupfile.Backup, original io.ReaderAt, use func(snapshot.Staged, raft.GroupID) error,
+) error {
+	staged, err := stage(b.Cluster, b.Group, original)
+	if err != nil {
+		return err
+	}
+	defer staged.Close()
+	n, err := io.Copy(contextWriter{r.ctx, staged}, io.LimitReader(b, b.Size+1))
+	switch {
+	case err != nil:
+		return err
+	case n < b.Size:
+		return fmt.Errorf("%w: the backup is truncated: it has %d of %d bytes", raft.ErrCorrupt, n, b.Size)
+	case n > b.Size:
+		return fmt.Errorf("%w: the backup should end after %d bytes, but more follow", raft.ErrCorrupt, b.Size)
+	}
+	if err := staged.Verify(); err != nil {
+		return err
+	}
+	return use(staged, b.Group)
+}

@@ -1,0 +1,238 @@
+// Package inspect is the command "inspect" that every program of package service has. It prints the state of a backup
+// or of a stopped member, prints a member's log, and verifies backups.
+//
+// It feeds the data through the applier that members use, into a state machine that no member runs. So sessions and
+// restores have the same effect as in the group, and no alarm, delivery or background work starts.
+package inspect
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const usage = `Usage:
+  PROGRAM inspect state FILE|DIR [--group NAME] [--before INDEX]
+      Print the state of a backup, or of a stopped member, as JSON.
+  PROGRAM inspect log DIR [--group NAME] [--from INDEX] [--before INDEX] [--no-replay]
+      Print the log of a stopped member, one JSON object for each entry.
+  PROGRAM inspect verify FILE [--group NAME]
+      Check that a backup is complete, and that this program can restore it.
+
+  --group      one group of a cluster
+  --from       begin with this entry
+  --before     stop before this entry
+  --no-replay  run no command, and so print no outcomes
+
+FILE may be compressed with gzip or bzip2, and - is the standard input. Nothing is changed, no port is opened, and no
+alarm, delivery or background work starts.
+`
+
+// Program is the program whose data is inspected.
+type Program struct {
+	// Machine is a state machine of the application. It is nil if the program does not use package typed.
+	Machine bridge.Printable
+	// Version is the highest version of the commands that the program knows.
+	Version uint32
+
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+}
+
+// IsCommand reports whether the words after a program's flags are for [Program.Run]. The word "inspect" alone does not
+// suffice, because a program may have arguments of its own.
+func IsCommand(args []string) bool {
+	return len(args) >= 2 && args[0] == "inspect" &&
+		slices.Contains([]string{"state", "log", "verify", "help", "-h", "-help", "--help"}, args[1])
+}
+
+// request is one run of the command.
+type request struct {
+	Program
+	ctx context.Context
+	out *bufio.Writer
+
+	verb, path, group string
+	from, before      raft.Index // 0 if they are not given
+	noReplay          bool
+}
+
+// Run carries out a command line for which [IsCommand] holds. A mistake in it is a [bridge.WrongSetting].
+func (p Program) Run(ctx context.Context, args []string) error {
+	r := &request{Program: p, ctx: ctx, verb: args[1]}
+	r.out = bufio.NewWriterSize(contextWriter{ctx, p.Stdout}, 64<<10)
+	err := r.parse(args[2:])
+	if errors.Is(err, flag.ErrHelp) {
+		_, err = io.WriteString(p.Stdout, usage)
+		return err
+	}
+	if err != nil {
+		return bridge.Setting(fmt.Errorf(`inspect %s: %w; see "inspect help"`, r.verb, err))
+	}
+	err = r.run()
+	if flushed := r.out.Flush(); err == nil {
+		err = flushed
+	}
+	if err != nil {
+		return printableError{fmt.Errorf("inspect %s: %s: %w", r.verb, r.path, err)}
+	}
+	return nil
+}
+
+// parse accepts flags before and after the path.
+func (r *request) parse(args []string) error {
+	set := flag.NewFlagSet(r.verb, flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	set.StringVar(&r.group, "group", "", "")
+	switch r.verb {
+	case "log":
+		set.Func("from", "", setIndex(&r.from))
+		set.BoolVar(&r.noReplay, "no-replay", false, "")
+		fallthrough
+	case "state":
+		set.Func("before", "", setIndex(&r.before))
+	case "verify":
+	default:
+		return flag.ErrHelp
+	}
+	var paths []string
+	for {
+		if err := set.Parse(args); err != nil {
+			return err
+		}
+		if set.NArg() == 0 {
+			break
+		}
+		paths, args = append(paths, set.Arg(0)), set.Args()[1:]
+	}
+	switch {
+	case len(paths) != 1:
+		return fmt.Errorf("need one path, and got %q", paths)
+	case r.before != 0 && r.from >= r.before:
+		return errors.New("--from must be less than --before")
+	}
+	r.path = paths[0]
+	return nil
+}
+
+func setIndex(index *raft.Index) func(string) error {
+	return func(text string) error {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil || n == 0 {
+			return errors.New("need the index of an entry, which is 1 or more")
+		}
+		*index = raft.Index(n)
+		return nil
+	}
+}
+
+func (r *request) run() error {
+	isDir := false
+	if r.path != "-" {
+		info, err := os.Stat(r.path)
+		if err != nil {
+			return errors.Unwrap(err) // the caller names the path
+		}
+		isDir = info.IsDir()
+	}
+	switch {
+	case r.verb == "state" && r.Machine == nil:
+		return errors.New("only a program whose state machine is from package typed can print its state")
+	case r.verb == "verify" && isDir:
+		return errors.New(`it is a directory: name the file of a backup, or use "raftctl dir verify"`)
+	case r.verb == "verify":
+		return r.verifyBackup()
+	case isDir:
+		return r.inspectDirectory()
+	case r.verb == "log" || r.before != 0:
+		return errors.New("a backup has one state and no log: name the directory of a stopped member")
+	}
+	return r.printBackup()
+}
+
+// note tells the operator something that is no part of the JSON.
+func (r *request) note(format string, args ...any) {
+	fmt.Fprintln(r.Stderr, escapeText(fmt.Sprintf(format, args...)))
+}
+
+// chooseGroup returns the group that --group names. In a cluster's directory, a group's id is its name with a suffix.
+func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
+	if slices.Contains(groups, raft.GroupID(r.group)) {
+		return raft.GroupID(r.group), nil
+	}
+	matches := slices.DeleteFunc(slices.Clone(groups), func(id raft.GroupID) bool {
+		return r.group != "" && !hasName(id, r.group)
+	})
+	switch {
+	case len(matches) == 1:
+		return matches[0], nil
+	case len(groups) == 0:
+		return "", errors.New("it has no groups")
+	case len(matches) == 0:
+		return "", fmt.Errorf("it has no group %q, only %s", r.group, some(groups))
+	}
+	return "", fmt.Errorf("choose one group with --group: it has %s", some(matches))
+}
+
+// hasName reports whether id has the form NAME.TAG-NUMBER that a cluster gives to the group of that name.
+func hasName(id raft.GroupID, name string) bool {
+	const tagBytes = 6
+	suffix, ok := strings.CutPrefix(string(id), name+".")
+	tag, number, _ := strings.Cut(suffix, "-")
+	_, err := strconv.ParseUint(number, 10, 64)
+	return ok && len(tag) == tagBytes && !strings.Contains(tag, ".") && err == nil
+}
+
+func some(groups []raft.GroupID) string {
+	const shown = 10
+	if len(groups) > shown {
+		return fmt.Sprintf("%v and %d more", groups[:shown], len(groups)-shown)
+	}
+	return fmt.Sprint(groups)
+}
+
+// escapeText keeps the text of a user, or of a damaged file, from controlling a terminal.
+func escapeText(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsPrint(r) || r == '\n' || r == '\t' {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}
+
+type printableError struct{ error }
+
+// Error implements error.
+func (e printableError) Error() string { return escapeText(e.error.Error()) }
+
+// Unwrap is for [errors.Is].
+func (e printableError) Unwrap() error { return e.error }
+
+// contextWriter fails once its context has ended, because the program may have caught the operator's signal.
+type contextWriter struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+// Write implements io.Writer.
+func (c contextWriter) Write(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.w.Write(p)
+}

@@ -1,0 +1,214 @@
+package inspect
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+	"unicode"
+	"unicode/utf16"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// line is the JSON of an entry.
+type line struct {
+	Index raft.Index `json:"index"`
+	Term  raft.Term  `json:"term"`
+	Time  string     `json:"time,omitempty"`
+	// Commit is "proven" or "unproven".
+	Commit string `json:"commit"`
+	Kind   string `json:"kind"`
+
+	Command  string          `json:"command,omitempty"`
+	Argument json.RawMessage `json:"argument,omitempty"`
+	Key      string          `json:"key_hash,omitempty"`
+	Session  string          `json:"session,omitempty"`
+	Number   uint64          `json:"number,omitempty"` // of the command in its session
+	// Text describes an entry that is no command, or says why a command can't be decoded.
+	Text string `json:"text,omitempty"`
+	// Data is set for what can't be decoded.
+	Data []byte `json:"data,omitempty"`
+
+	Outcome bridge.Outcome `json:"outcome,omitempty"`
+	Error   string         `json:"error,omitempty"`
+}
+
+// printLog prints the entries. The log does not record their outcomes, so it replays them, as far as that is possible.
+func (r *request) printLog(d *datadir.Stopped) error {
+	if d.LogError != nil {
+		return fmt.Errorf(`%w; "raftctl dir log" shows the records before the damage`, d.LogError)
+	}
+	first, last, proven := max(r.from, d.First), r.lastEntry(d), d.Committed()
+	r.note("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
+	if first > last {
+		return nil
+	}
+	p, begin := r.replayForLog(d, first, last), first
+	if p != nil {
+		begin = min(first, p.applier.Applied()+1)
+	}
+	return d.Entries(begin, last, func(e *raft.Entry) error {
+		var l line
+		if e.Index >= first {
+			l = r.describe(e, proven)
+		}
+		if p != nil && e.Index > p.applier.Applied() {
+			if err := p.addOutcome(&l, e); err != nil {
+				r.note("warning: the entries after %d have no outcome: %v", e.Index, err)
+				p = nil
+			}
+		}
+		if e.Index < first {
+			return r.ctx.Err()
+		}
+		return r.printLine(&l)
+	})
+}
+
+// replayForLog returns the state from which the most entries get an outcome, or nil.
+func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *replay {
+	if r.noReplay || r.Machine == nil {
+		return nil
+	}
+	all := starts(d)
+	if d.Witness() || len(all) == 0 || all[0].Index >= last {
+		r.note("the entries have no outcome, because the member lacks the state before them")
+		return nil
+	}
+	start, err := startFor(d, first-1)
+	if err != nil || start.Index < all[0].Index {
+		start = all[0]
+		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.Index)
+	}
+	p, err := r.replayFrom(d, start)
+	if err != nil {
+		r.note("warning: the entries have no outcome: %v", err)
+	}
+	return p
+}
+
+// addOutcome applies an entry. It returns an error if no further entry can be applied.
+func (p *replay) addOutcome(l *line, e *raft.Entry) error {
+	runs := p.machine.Runs()
+	r, err := p.apply(e)
+	outcome, text := p.machine.PrintReply(r.value)
+	switch panicked, isPanic := errors.AsType[*apply.Panic](err); {
+	case isPanic:
+		l.Outcome, l.Error = bridge.Panicked, panicked.Cause.Error()
+	case err != nil:
+		l.Outcome, l.Error = bridge.Failed, err.Error()
+	case l.Command == "" && (r.value == nil || r.value == apply.ErrRestoreEnded): // the entry has no outcome of its own
+	case r.err != nil && raft.OutcomeOf(r.err) == raft.Committed, r.err == nil && r.at != e.ID():
+		l.Outcome = bridge.Repeated
+	case r.err != nil:
+		l.Outcome, l.Error = bridge.Rejected, r.err.Error()
+	case l.Key != "" && outcome != bridge.Rejected && p.machine.Runs() == runs:
+		l.Outcome = bridge.Repeated
+	default:
+		l.Outcome, l.Error = outcome, text
+	}
+	return err
+}
+
+func (r *request) describe(e *raft.Entry, proven raft.Index) line {
+	l := line{Index: e.Index, Term: e.Term, Commit: "proven"}
+	if e.Index > proven {
+		l.Commit = "unproven"
+	}
+	if !e.Time.IsZero() {
+		l.Time = e.Time.UTC().Format(time.RFC3339Nano)
+	}
+	var err error
+	switch e.Kind {
+	case raft.EntryCommand:
+		r.describeCommand(&l, e.Data)
+	case raft.EntrySession:
+		err = r.describeSession(&l, e.Data)
+	case raft.EntryRestore:
+		l.Kind = "restore"
+		l.Text, err = describeChunk(e.Data)
+	case raft.EntryConfiguration:
+		var c raft.Configuration
+		c, err = raft.DecodeConfiguration(e.Index, e.Data)
+		c.Index = 0 // it is that of the entry
+		l.Kind, l.Text = "configuration", c.String()
+	default:
+		l.Kind = "noop"
+	}
+	if err != nil {
+		l.Text, l.Data = err.Error(), e.Data
+	}
+	return l
+}
+
+func (r *request) describeCommand(l *line, cmd []byte) {
+	switch l.Kind = "command"; {
+	case len(cmd) == 0:
+		l.Kind = "barrier"
+	case r.Machine == nil:
+		l.Data = cmd
+	default:
+		c := r.Machine.PrintCommand(cmd)
+		l.Kind, l.Command, l.Argument, l.Key = c.Kind, c.Name, c.Argument, hex.EncodeToString(c.Key)
+		if c.Err != nil {
+			l.Text, l.Data = c.Err.Error(), cmd
+		}
+	}
+}
+
+func (r *request) describeSession(l *line, data []byte) error {
+	l.Kind = "session"
+	s, err := message.DecodeSession(data)
+	if err != nil {
+		return err
+	}
+	switch l.Session = fmt.Sprint(s.ID); s.Op {
+	case message.SessionBegin:
+		l.Text = "the session begins"
+	case message.SessionEnd:
+		l.Text = "the session ends"
+	default:
+		l.Number = s.Number
+		r.describeCommand(l, s.Command)
+	}
+	return nil
+}
+
+func describeChunk(data []byte) (string, error) {
+	c, err := message.DecodeRestoreChunk(data)
+	switch {
+	case err != nil:
+		return "", err
+	case c.Number == message.RestorePadding:
+		return "padding up to the index of a backup", nil
+	case c.Abandon:
+		return "the restore is abandoned", nil
+	case c.Last:
+		return "the last piece of a backup, which replaces the state", nil
+	}
+	return fmt.Sprintf("piece %d of a backup, %d bytes", c.Number, len(c.Data)), nil
+}
+
+// printLine also escapes the characters that package json leaves alone, although they control a terminal.
+func (r *request) printLine(l *line) error {
+	b, err := json.Marshal(l)
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", l.Index, err)
+	}
+	for _, c := range string(b) {
+		if unicode.IsPrint(c) {
+			_, _ = r.out.WriteRune(c) // the last write has the error
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, c) {
+			fmt.Fprintf(r.out, `\u%04x`, unit)
+		}
+	}
+	return r.out.WriteByte('\n')
+}

@@ -1,0 +1,77 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// replay is a state machine without a member, and the applier that feeds it.
+type replay struct {
+	*request
+	machine bridge.Printable
+	applier *apply.Applier
+}
+
+func (r *request) newReplay() *replay {
+	p := &replay{request: r, machine: r.Machine.Blank()}
+	p.applier = apply.New(p.machine, 0)
+	p.applier.Version = r.Version
+	return p
+}
+
+// replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
+func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
+	p := r.newReplay()
+	bridge.GateOf(d.Member.ID, p.machine) // a member's machine applies some entries by the rules of an earlier release
+	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
+	if start.Index == 0 {
+		return p, nil
+	}
+	s, err := d.OpenSnapshot(start)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	if err := p.applier.Restore(s); err != nil {
+		return nil, p.explain(err)
+	}
+	return p, nil
+}
+
+// result is what the applier reports about one entry.
+type result struct {
+	at    raft.LogID // where the command has run, which is earlier for a retry in a session
+	value any
+	err   error
+}
+
+// Applied implements apply.Waiter.
+func (r *result) Applied(at raft.LogID, value any, err error) { *r = result{at, value, err} }
+
+// apply applies the next entry. An error is final.
+func (p *replay) apply(e *raft.Entry) (r result, err error) {
+	if err := p.applier.Apply([]raft.Entry{*e}, []apply.Waiter{&r}); err != nil {
+		return r, p.explain(err)
+	}
+	return r, nil
+}
+
+// explain prints the stack if err is a panic, and returns err.
+func (p *replay) explain(err error) error {
+	if panicked, ok := errors.AsType[*apply.Panic](err); ok {
+		p.note("%s", panicked.Stack)
+	}
+	return err
+}
+
+func (p *replay) printState() error {
+	if err := p.machine.PrintState(p.out); err != nil {
+		return fmt.Errorf("print the state: %w", err)
+	}
+	return p.out.WriteByte('\n')
+}

@@ -1,0 +1,339 @@
+// Package dump writes any Go value as JSON for an operator, piece by piece.
+//
+// Ordinary values look as package encoding/json writes them, so they match what a service's routes return. But that
+// package holds a whole value in memory, hides fields, changes invalid text, and fails on NaN and on keys that are not
+// strings. An operator must see all that is stored. docs/OPERATIONS.md lists the differences.
+package dump
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// Options adapt [Write].
+type Options struct {
+	// Lines begins a new line for each entry of a Map, and for each element near the top of the value.
+	Lines bool
+	// Replace, if not nil, gets a pointer to each struct. If it returns a pointer, that is written instead.
+	Replace func(pointer any) any
+}
+
+// List is written as an array, without being held in memory. It yields pointers.
+type List func(yield func(pointer any) bool)
+
+const (
+	// maxDepth is the deepest nesting that package encoding/json reads.
+	maxDepth = 10_000
+	// lineDepth is the deepest level whose elements begin a line: that of the collections in the state's fields.
+	lineDepth = 2
+	// shownAbove stands for a value that is reached for the second time.
+	shownAbove = `"(shown above)"`
+)
+
+var errDepth = errors.New("the value is nested too deeply for JSON: give its type a method MarshalJSON")
+
+// Write writes the value that pointer points to. It calls the methods MarshalJSON and MarshalText, and survives their
+// panics.
+func Write(w io.Writer, pointer any, o Options) (err error) {
+	p := &printer{Options: o, out: bufio.NewWriter(w), fields: map[reflect.Type][]field{}}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("a value can't be read: %v", cause)
+		}
+	}()
+	p.value(reflect.ValueOf(pointer).Elem())
+	return cmp.Or(p.err, p.out.Flush())
+}
+
+// printer writes values, all of which are addressable.
+type printer struct {
+	Options
+	out    *bufio.Writer
+	err    error
+	depth  int
+	fields map[reflect.Type][]field
+
+	// seen has the references that lead to the current value, which ends cycles.
+	seen map[reference]bool
+	// private is set inside an unexported field. There a reference stays in seen, because the nodes of an index may be
+	// reached in exponentially many ways.
+	private bool
+}
+
+// reference is a pointer, a map or a slice.
+type reference struct {
+	address unsafe.Pointer
+	typ     reflect.Type
+	length  int
+}
+
+func (p *printer) write(text string) {
+	if p.err == nil {
+		_, p.err = p.out.WriteString(text)
+	}
+}
+
+func (p *printer) value(v reflect.Value) {
+	if p.err != nil || p.special(v) {
+		return
+	}
+	switch k := v.Kind(); {
+	case k == reflect.Bool:
+		p.write(strconv.FormatBool(v.Bool()))
+	case v.CanInt():
+		p.write(strconv.FormatInt(v.Int(), 10))
+	case v.CanUint():
+		p.write(strconv.FormatUint(v.Uint(), 10))
+	case v.CanFloat():
+		p.float(v)
+	case v.CanComplex():
+		p.write(Quote(fmt.Sprint(v.Complex())))
+	case k == reflect.String:
+		p.write(Quote(v.String()))
+	case k == reflect.Struct:
+		p.structure(v)
+	case k == reflect.Array:
+		p.list(v)
+	case isOpaque(v.Type()) || v.IsNil():
+		p.write("null")
+	case k == reflect.Interface:
+		p.value(addressable(v.Elem()))
+	case k == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 && !marshals(v.Type().Elem()):
+		p.write(`"` + base64.StdEncoding.EncodeToString(v.Bytes()) + `"`)
+	default:
+		p.follow(v)
+	}
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	return copied
+}
+
+// special writes a value that is not written according to its kind, and reports whether v is one.
+func (p *printer) special(v reflect.Value) bool {
+	t := v.Type()
+	if t.PkgPath() == "" && t.Kind() != reflect.Struct {
+		return false // it has no methods
+	}
+	if t.Kind() == reflect.Struct && p.Replace != nil {
+		if other := p.Replace(v.Addr().Interface()); other != nil {
+			p.value(reflect.ValueOf(other).Elem())
+			return true
+		}
+	}
+	if t == reflect.TypeFor[List]() {
+		p.nest("[", "]", true, func(next func()) {
+			for element := range v.Interface().(List) {
+				if next(); !p.detached(reflect.ValueOf(element).Elem()) {
+					return
+				}
+			}
+		})
+		return true
+	}
+	if pack.IsTable(t) {
+		p.table(v)
+		return true
+	}
+	text, ok := marshal(v)
+	if !ok && t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) { // also after the year 9999
+		text, ok = Quote(v.Convert(timeType).Interface().(time.Time).Format(time.RFC3339Nano)), true
+	}
+	p.write(text)
+	return ok
+}
+
+var timeType = reflect.TypeFor[time.Time]()
+
+// marshals reports whether a type's own methods write its values. A struct that is stored field by field is also
+// written so, because its methods may hide fields, or hold a whole Map in memory.
+func marshals(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	if !pointer.Implements(reflect.TypeFor[json.Marshaler]()) &&
+		!pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+		return false
+	}
+	if t.Kind() != reflect.Struct || pointer.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) {
+		return true
+	}
+	for f := range t.Fields() {
+		if !f.IsExported() && !f.Anonymous && !isSkipped(f) {
+			return true
+		}
+	}
+	return false
+}
+
+// marshal returns the JSON that the value's own methods give, unless they fail.
+func marshal(v reflect.Value) (text string, ok bool) {
+	if !marshals(v.Type()) {
+		return "", false
+	}
+	defer func() { _ = recover() }()
+	if m, isJSON := v.Addr().Interface().(json.Marshaler); isJSON {
+		var compact bytes.Buffer
+		if b, err := m.MarshalJSON(); err != nil || !utf8.Valid(b) || json.Compact(&compact, b) != nil {
+			return "", false
+		}
+		return escapeUnprintable(compact.String()), true
+	}
+	b, err := v.Addr().Interface().(encoding.TextMarshaler).MarshalText()
+	if err != nil {
+		return "", false
+	}
+	return Quote(string(b)), true
+}
+
+func (p *printer) float(v reflect.Value) {
+	var number any = v.Float()
+	if f := v.Float(); math.IsNaN(f) || math.IsInf(f, 0) {
+		number = fmt.Sprint(f)
+	} else if v.Kind() == reflect.Float32 {
+		number = float32(f)
+	}
+	b, _ := json.Marshal(number) // finite numbers and strings can't fail
+	p.write(string(b))
+}
+
+// follow writes what a pointer, a map or a slice refers to.
+func (p *printer) follow(v reflect.Value) {
+	r, isEmpty := reference{address: v.UnsafePointer(), typ: v.Type()}, false
+	if v.Kind() == reflect.Pointer {
+		isEmpty = v.Type().Elem().Size() == 0
+	} else {
+		r.length = v.Len()
+		isEmpty = r.length == 0
+	}
+	if p.seen[r] && !isEmpty { // empty values share their address
+		p.write(shownAbove)
+		return
+	}
+	if p.seen == nil {
+		p.seen = map[reference]bool{}
+	}
+	p.seen[r] = true
+	switch v.Kind() {
+	case reflect.Pointer:
+		p.value(v.Elem())
+	case reflect.Map:
+		p.goMap(v)
+	default:
+		p.list(v)
+	}
+	if !p.private {
+		delete(p.seen, r)
+	}
+}
+
+// detached writes a value that was decoded just for this, and keeps no reference to it. It reports whether to go on.
+func (p *printer) detached(v reflect.Value) bool {
+	seen, lines := p.seen, p.Lines
+	p.seen, p.Lines = nil, false
+	p.value(v)
+	p.seen, p.Lines = seen, lines
+	return p.err == nil
+}
+
+// nest writes an array or an object. The function elements calls next before each element.
+func (p *printer) nest(open, end string, isLarge bool, elements func(next func())) {
+	if p.depth++; p.depth > maxDepth {
+		p.err = cmp.Or(p.err, errDepth)
+	}
+	first, lines := true, p.Lines && (isLarge || p.depth <= lineDepth)
+	p.write(open)
+	elements(func() {
+		if !first {
+			p.write(",")
+		}
+		if first = false; lines {
+			p.write("\n")
+		}
+	})
+	if lines && !first {
+		p.write("\n")
+	}
+	p.write(end)
+	p.depth--
+}
+
+func (p *printer) list(v reflect.Value) {
+	p.nest("[", "]", false, func(next func()) {
+		for i := 0; i < v.Len() && p.err == nil; i++ {
+			next()
+			p.value(v.Index(i))
+		}
+	})
+}
+
+// table writes a typed.Map, and decodes one entry at a time.
+func (p *printer) table(v reflect.Value) {
+	types := v.Type().Field(0).Type.Elem()
+	key, value := reflect.New(types.In(0)), reflect.New(types.Out(0))
+	p.nest("{", "}", true, func(next func()) {
+		pack.TableIn(v).Range(pack.All, key.Interface(), value.Interface(), func() bool {
+			next()
+			p.write(p.key(key.Elem()) + ":")
+			return p.detached(value.Elem())
+		})
+	})
+}
+
+func (p *printer) goMap(v reflect.Value) {
+	type entry struct {
+		key   string
+		value reflect.Value
+	}
+	entries := make([]entry, 0, v.Len())
+	for key, value := range v.Seq2() {
+		entries = append(entries, entry{p.key(addressable(key)), value})
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.key, b.key) })
+	p.nest("{", "}", false, func(next func()) {
+		for i := 0; i < len(entries) && p.err == nil; i++ {
+			next()
+			p.write(entries[i].key + ":")
+			p.value(addressable(entries[i].value))
+		}
+	})
+}
+
+// key returns a key as a JSON string. A key that is not written as a string becomes the text of its JSON.
+func (p *printer) key(v reflect.Value) string {
+	if v.Kind() == reflect.String {
+		return Quote(v.String())
+	}
+	text := p.text(v)
+	if strings.HasPrefix(text, `"`) {
+		return text
+	}
+	return Quote(text)
+}
+
+// text returns the JSON of a small value.
+func (p *printer) text(v reflect.Value) string {
+	var b strings.Builder
+	inner := *p
+	inner.out, inner.Lines = bufio.NewWriterSize(&b, 32), false
+	inner.value(v)
+	p.err = cmp.Or(inner.err, inner.out.Flush())
+	return b.String()
+}
