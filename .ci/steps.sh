@@ -3,7 +3,7 @@
 . .ci/modules.sh
 
 # gotest is go test, and notes which tests were skipped. It leaves go vet to the step of that name.
-gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results"; }
+gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" ${quiet:+-quiet} "$WORK/results"; }
 
 # spend_memory is for steps that only compute. Collecting garbage less often saves the simulator about a quarter of its time.
 spend_memory() { export GOGC=400 GOMEMLIMIT=3GiB; }
@@ -71,7 +71,7 @@ step_test() {
     args=$(awk '/^```/ { block = !block } block && sub(/^go test /, "") { sub(/ *#.*/, ""); print; exit }' README.md)
     [[ -n $args ]] || { echo 'README.md has no line "go test ..." in a code block'; return 1; }
     echo "README.md says: go test $args"
-    gotest $args
+    quiet=1 gotest $args # a test that passes must print nothing
 }
 
 # The quick tests of the module test, which the README's command leaves out.
