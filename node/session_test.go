@@ -134,7 +134,7 @@ func TestSessionErrors(t *testing.T) {
 		require.Equal(t, first, <-submitted)
 		_, err = n.Apply(ctx, []byte("b"), node.Once(s.ID(), 1))
 		refused(t, err, raft.ErrSessionExpired, raft.NotAppended)
-		require.ErrorContains(t, err, "command 1 was another one")
+		require.ErrorContains(t, err, "command 1 of the session was sent before with different data")
 		_, err = n.Apply(ctx, []byte("b"), node.Once(s.ID(), 0))
 		require.ErrorContains(t, err, "numbered from 1")
 		_, err = n.Apply(ctx, []byte("b"), node.Once("guessed", 1))
