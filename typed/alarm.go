@@ -2,11 +2,9 @@ package typed
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -70,7 +68,6 @@ type alarm struct {
 	rungFor   time.Time // what next had returned before the last command
 	first     time.Time // when the first command for that time began
 	last      time.Time // when the last command ended
-	err       error     // of the last command
 }
 
 // recheck is the longest wait for an alarm. A timer does not notice that the clock was set, or that
@@ -111,23 +108,11 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	if a.busySince.IsZero() {
 		a.busySince = time.Now()
 	}
-	a.report(due)
-	a.err = apply(ctx, a.worker, a.command, struct{}{})
+	a.worker.behind(time.Since(a.busySince), fmt.Sprintf("it has been due since %s; make sure that "+
+		"it handles what is due, and enough of that at a time", due.UTC().Format(time.RFC3339)))
+	err = apply(ctx, a.worker, a.command, struct{}{})
 	a.last = time.Now()
-	a.report(due)
-	return 0, a.err
-}
-
-// report tells the worker for how long the alarm has been behind, and why.
-func (a *alarm) report(due time.Time) {
-	by, advice := time.Since(a.busySince), "make sure that it handles what is due, and enough of that at a time"
-	switch {
-	case isTooEarly(a.err):
-		advice = "it waits until all members are upgraded"
-	case errors.Is(a.err, bridge.ErrFinal): // waiting can't mend a panic, so the verdict shows it at once
-		by, advice = max(by, tolerated), "correct the program"
-	}
-	a.worker.behind(by, fmt.Sprintf("it has been due since %s; %s", due.UTC().Format(time.RFC3339), advice))
+	return 0, err
 }
 
 // ringPause returns the time between two commands of an alarm that has rung for so long, and is

@@ -164,12 +164,15 @@ func (w *worker) note(err error) {
 func (w *worker) trouble() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.since.IsZero() || time.Since(w.since) < tolerated {
+	final := errors.Is(w.lastErr, bridge.ErrFinal) // waiting can't mend a panic, so the verdict shows it at once
+	if w.since.IsZero() || time.Since(w.since) < tolerated && !final {
 		return ""
 	}
 	backlog := w.backlog
 	if errors.Is(w.lastErr, raft.ErrVersion) { // the advice of the duty is for a command that runs
 		backlog = "the group does not take its command yet; finish the upgrade"
+	} else if final {
+		backlog = "its command is refused until the program is corrected"
 	}
 	text := fmt.Sprintf("%s is behind: %s", w.name, backlog)
 	if w.lastErr != nil {

@@ -117,7 +117,7 @@ func TestChangeOfAStoredType(t *testing.T) {
 		must(setCents.Do(ctx, g.Node("n3"), centPrice{"item1", 57}))
 		require.EqualValues(t, 57, must(getPrice.Do(ctx, g.Node("n3"), "item1")))
 		time.Sleep(70 * time.Second)
-		require.Contains(t, warning(g.Node("n3"), "alarm-late"), "waits until all members are upgraded")
+		require.Contains(t, warning(g.Node("n3"), "alarm-late"), "finish the upgrade")
 
 		g.deploy(prices.NewMachine, "n1", "n2")
 		requireConverted("item1", 57)
