@@ -41,7 +41,7 @@ func startCluster(system string, o options) (*cluster, error) {
 	if err == nil {
 		_, err = c.leader()
 	}
-	if err == nil && slices.Contains(serverSystems, system) {
+	if err == nil && (isService(system) || system == nameEtcdServer) {
 		err = c.startClients(o)
 	}
 	if err != nil {

@@ -49,8 +49,7 @@ type kvProgram struct {
 }
 
 func newKVProgram(opts ...typed.Option) kvProgram {
-	// By default a group remembers too few idempotency keys for this rate of writes.
-	app := typed.New[kv](append(opts, typed.KeyLimits(time.Minute, 1<<22, 0))...)
+	app := typed.New[kv](opts...)
 	return kvProgram{
 		app:     app,
 		put:     typed.Command(app, "put", (*kv).put),
@@ -111,6 +110,9 @@ type kvServer struct {
 
 func newKVServer(o memberOptions) (system, error) {
 	var opts []typed.Option
+	if o.system != nameServiceClient { // by default a group remembers too few keys without an expiry for this rate of writes
+		opts = append(opts, typed.KeyLimits(time.Minute, 1<<22, 0))
+	}
 	if o.system == nameServiceAtomic {
 		opts = append(opts, typed.Atomic())
 	}

@@ -60,6 +60,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.large {
 		return runLarge(o, out, progress)
 	}
+	if o.sustain {
+		return runSustain(o, out, progress)
+	}
 	return runAll(o, out, progress)
 }
 

@@ -93,6 +93,7 @@ type answer struct {
 
 	Timeline []slot        `json:"timeline,omitempty"` // of opMeasure
 	Took     time.Duration `json:"took,omitempty"`     // of opAdd and opPin
+	Attempts attempts      `json:"attempts,omitzero"`  // of opStatus, from the clients of -sustain
 	Replica  replica       `json:"replica,omitzero"`
 	Hosted   hosted        `json:"hosted,omitzero"` // see sharded.do
 

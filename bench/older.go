@@ -10,4 +10,5 @@ import "errors"
 var errOlder = errors.New("a baseline only runs " + nameJraft)
 
 func newKVServer(memberOptions) (system, error)   { return nil, errOlder }
+func newRetryingClients() (system, error)         { return nil, errOlder }
 func newBulkMember(memberOptions) (system, error) { return nil, errOlder }

@@ -32,6 +32,8 @@ type options struct {
 	timeline   bool
 	servers    bool
 	large      bool
+	sustain    bool
+	writes     uint64
 	keys       []int
 	etcd       string
 	groups     []int
@@ -81,11 +83,11 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
 	}
 	reports := len(slices.DeleteFunc([]bool{
-		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large,
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large, o.sustain,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || o.write != "" && reports == 0 {
-		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers " +
-			"and -large; -write needs one")
+		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
+			"-large and -sustain; -write needs one")
 	}
 	if o.keys, err = parseNumbers(*keys); err != nil {
 		return o, err
@@ -119,6 +121,9 @@ func (o *options) defineReports(f *flag.FlagSet) {
 	f.StringVar(&o.etcd, "etcd", "etcd", "with -servers: etcd's `program`")
 	f.BoolVar(&o.large, "large", false, "instead, take a typed service with many keys through "+
 		"snapshots and restarts, and fail after an election or a failed write")
+	f.BoolVar(&o.sustain, "sustain", false, "instead, load a typed service through package client with more idempotency "+
+		"keys than its table holds, kill its leader, and fail if a write is refused or applied twice")
+	f.Uint64Var(&o.writes, "writes", defaultKeyLimit+defaultKeyLimit/10, "with -sustain: how many writes")
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
 	f.StringVar(&o.write, "write", "", "with a flag that asks for a report: write the "+
@@ -144,7 +149,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 			o.command += " -baseline " + filepath.Base(o.baseline)
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower", "servers", "large":
+		case "peers", "timeline", "regions", "follower", "servers", "large", "sustain":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -169,6 +174,8 @@ func (o *options) complete(f *flag.FlagSet) error {
 		}
 	case o.large:
 		defaults = map[string]string{"keys": "200000,2000000", "cells": "128x64"}
+	case o.sustain:
+		defaults = map[string]string{"cells": "k128x256"}
 	case o.regions:
 		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:

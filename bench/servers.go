@@ -15,7 +15,7 @@ var serverSystems = []string{nameService, nameServiceH2, nameServiceAtomic, name
 
 // isService reports whether a system is the typed service of kv.go.
 func isService(system string) bool {
-	return system != nameEtcdServer && slices.Contains(serverSystems, system)
+	return system == nameServiceClient || system != nameEtcdServer && slices.Contains(serverSystems, system)
 }
 
 // startClients starts the process with the clients, once all three servers answer them.

@@ -58,6 +58,18 @@ func TestAnElectionOrAFailedWriteFailsTheRun(t *testing.T) {
 	require.ErrorContains(t, undisturbed(0, 2), "2 writes have failed")
 }
 
+func TestTheClientSustainsALoadThroughAKill(t *testing.T) {
+	out := output(t, "-sustain", "-writes", "2000", "-cells", "k128x16")
+	require.Regexp(t, `\| attempts that were retried \| [1-9]`, out)
+	require.Contains(t, out, "| refused keys; failed writes | 0; 0 |\n")
+}
+
+func TestARefusedKeyOrAFailedWriteFailsTheRun(t *testing.T) {
+	require.NoError(t, sustained(0, attempts{Failed: 5}))
+	require.ErrorContains(t, sustained(1, attempts{}), "1 writes have failed")
+	require.ErrorContains(t, sustained(0, attempts{2, 2}), "2 attempts found the table of keys full")
+}
+
 func TestInstallThroughKills(t *testing.T) {
 	out := output(t, installCommand, "-size", "64MiB", "-limit", "24MiB", "-entries", "1000",
 		"-time", "200ms")

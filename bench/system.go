@@ -46,6 +46,7 @@ const (
 	nameService       = "service"        // a typed service, through HTTP/1.1
 	nameServiceH2     = "service-h2"     // the same through HTTP/2
 	nameServiceAtomic = "service-atomic" // the service with typed.Atomic, through HTTP/1.1
+	nameServiceClient = "service-client" // the service with the default limits of keys, through package client
 	nameEtcdServer    = "etcd-server"
 	nameBulk          = "bulk" // of the command install
 )
@@ -81,6 +82,8 @@ func (o memberOptions) newSystem() (system, error) {
 	switch {
 	case o.groups > 0:
 		return newSharded(o)
+	case o.id == clientsID && o.system == nameServiceClient:
+		return newRetryingClients()
 	case o.id == clientsID:
 		return &clients{system: o.system}, nil
 	case isService(o.system):

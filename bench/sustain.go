@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// defaultKeyLimit is how many idempotency keys a group remembers by default.
+const defaultKeyLimit = 1 << 20
+
+// attempts counts what the clients of -sustain have retried.
+type attempts struct {
+	Failed uint64
+	// RefusedKeys is how many of those found the table of keys full.
+	RefusedKeys uint64
+}
+
+// runSustain loads a service that has the default limits of keys through package client, until it has taken o.writes.
+// Halfway it kills the leader, and starts it again. It fails if a write is refused, fails, is lost or is applied twice.
+func runSustain(o options, out, progress io.Writer) (err error) {
+	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
+	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	c, err := startCluster(nameServiceClient, o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.stop()) }()
+
+	s, took, err := c.clients.during(request{Op: opLoad, Cell: o.cells[0], Forward: true}, func() error {
+		if err := c.awaitWrites(o.writes/2, progress); err != nil {
+			return err
+		}
+		if err := c.restartLeader(o, progress); err != nil {
+			return err
+		}
+		return c.awaitWrites(o.writes, progress)
+	})
+	if err != nil {
+		return err
+	}
+	sent, err := c.clients.ask(request{Op: opState})
+	if err != nil {
+		return err
+	}
+	tried, err := c.clients.ask(request{Op: opStatus})
+	if err != nil {
+		return err
+	}
+	// With no failed write, the members agree only if they have applied exactly as many as were acknowledged.
+	if err := cmp.Or(sustained(sent.Unknown, tried.Attempts), c.agree()); err != nil {
+		return err
+	}
+
+	lines := figures{"| load |", "|---|"}
+	lines.add(o.cells[0].String(), []figure{
+		{"writes with keys, each applied once", thousands(float64(sent.Written))},
+		{"as a multiple of the default table", fmt.Sprintf("%.2f", float64(sent.Written)/defaultKeyLimit)},
+		{"time; writes per second", fmt.Sprintf("%.0f s; %s", took.Seconds(), thousands(s.OpsPerSecond))},
+		{"latency: p50, p99, longest", fmt.Sprintf("%.0f, %.0f, %.0f ms", s.P50/1000, s.P99/1000, s.Max/1000)},
+		{"attempts that were retried", thousands(float64(tried.Attempts.Failed))},
+		{"refused keys; failed writes", fmt.Sprintf("%d; %d", tried.Attempts.RefusedKeys, sent.Unknown)},
+	})
+	return section{name: "sustain", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}.show(o, out)
+}
+
+func sustained(failedWrites uint64, a attempts) error {
+	if failedWrites+a.RefusedKeys == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d writes have failed, and %d attempts found the table of keys full", failedWrites, a.RefusedKeys)
+}
+
+// awaitWrites waits until the clients have completed so many writes. It gives up at the first refused key, and when
+// they make no progress.
+func (c *cluster) awaitWrites(writes uint64, progress io.Writer) error {
+	for done := uint64(0); done < writes; {
+		next := min(done+defaultKeyLimit/10, writes)
+		err := poll("the writes", func() (bool, error) {
+			tried, err := c.clients.ask(request{Op: opStatus})
+			if err = cmp.Or(err, sustained(0, tried.Attempts)); err != nil {
+				return false, err
+			}
+			<-time.After(100 * time.Millisecond) // reading the usage stops the clients for a moment
+			a, err := c.clients.ask(request{Op: opUsage})
+			done = a.Usage.Ops
+			return done >= next, err
+		})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(progress, thousands(float64(done)), "writes")
+	}
+	return nil
+}
+
+// restartLeader ends the leader with SIGKILL, and starts it again once another member leads.
+func (c *cluster) restartLeader(o options, progress io.Writer) error {
+	leader, err := c.leader()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(progress, "kill -9", leader.id)
+	if err := leader.kill(); err != nil {
+		return err
+	}
+	if _, err := c.leader(); err != nil {
+		return err
+	}
+	return c.relaunch(slices.Index(c.members, leader), o)
+}

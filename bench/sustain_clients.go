@@ -1,0 +1,83 @@
+//go:build !older
+
+package main
+
+import (
+	"bytes"
+	"io"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	retrying "github.com/jraft-go/jraft/client"
+)
+
+// retryingClients is the system in the clients' process of -sustain. All its clients share one Transport of package client.
+type retryingClients struct {
+	store    httpStore
+	network  http.RoundTripper
+	complain sync.Once
+
+	failedAttempts, refusedKeys atomic.Uint64
+}
+
+func newRetryingClients() (system, error) { return &retryingClients{}, nil }
+
+func (*retryingClients) listen(_, _ string) (string, error) { return "", nil }
+func (*retryingClients) leads() bool                        { return false }
+func (*retryingClients) read() error                        { return errNoReads }
+func (*retryingClients) syncs() uint64                      { return 0 }
+func (*retryingClients) stop() error                        { return nil }
+
+func (c *retryingClients) start(peers []peer) error {
+	var urls []string
+	for _, p := range peers {
+		urls = append(urls, "https://"+p.port(portClients))
+	}
+	config, err := clientTLS()
+	transport := retrying.New(urls...)
+	transport.Base, c.network = c, &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}
+	c.store = httpStore{"/kv/", &http.Client{Transport: transport}}
+	return err
+}
+
+func (c *retryingClients) apply(value []byte) error {
+	const values = 10_000
+	err := c.store.put(keyName(rand.IntN(values)), value, "")
+	if err == nil {
+		return nil
+	}
+	c.complain.Do(func() { log.Println("the first request that failed:", err) })
+	return errCounted
+}
+
+// RoundTrip sends one attempt, and counts the failures that a retry would hide.
+func (c *retryingClients) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := c.network.RoundTrip(r)
+	if err == nil && response.StatusCode == http.StatusOK {
+		return response, nil
+	}
+	if c.failedAttempts.Add(1); err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.Contains(text, []byte("typed.KeyLimits")) {
+		c.refusedKeys.Add(1)
+	}
+	copied := *response
+	copied.Body = io.NopCloser(bytes.NewReader(text))
+	return &copied, nil
+}
+
+func (c *retryingClients) do(r request) (answer, error) {
+	if r.Op != opStatus {
+		return answer{}, unknown(r)
+	}
+	return answer{Attempts: attempts{c.failedAttempts.Load(), c.refusedKeys.Load()}}, nil
+}
