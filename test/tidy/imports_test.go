@@ -12,6 +12,7 @@ import (
 // package needs an entry here, and one in docs/internals/PACKAGES.md.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
+	"client":                       nil, // programs that only call a service import nothing else
 	"internal/address":             nil,
 	"internal/operate/adminjson":   {"raft"},
 	"internal/test/bubble":         nil,
@@ -141,7 +142,7 @@ var mayImport = map[string][]string{
 		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither
-		"transport", "rafttest", // only in tests
+		"transport", "rafttest", "client", // only in tests
 	},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {
