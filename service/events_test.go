@@ -46,7 +46,7 @@ func TestEvents(t *testing.T) {
 			return w
 		}
 		values := func(w *httptest.ResponseRecorder) (all []string) {
-			event := regexp.MustCompile(`(?m)^id: \S+\ndata: {"cursor".*"key":"a","value":(.*)}\n\n`)
+			event := regexp.MustCompile(`(?m)^id: \S+\ndata: {"cursor".*"key":"a","value":(.*),"history":"\w+"}\n\n`)
 			for _, m := range event.FindAllStringSubmatch(w.Body.String(), -1) {
 				all = append(all, m[1])
 			}
@@ -92,7 +92,7 @@ func TestAnEventThatIsNoJSONBlocksNoOther(t *testing.T) {
 		defer cancel()
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/?after=0-0", nil)
 		service.Events(w, r, feed, g.Node("n1"), "")
-		require.Regexp(t, `"value":1}\n\nid: 2-.*\ndata: {"cursor":"2-.*"key":"k","error":".*NaN"}\n\n`+
-			`id: 3-.*\n.*"value":3}`, w.Body.String())
+		require.Regexp(t, `"value":1,"history":"\w+"}\n\nid: 2-.*\ndata: {"cursor":"2-.*"key":"k","error":".*NaN"}\n\n`+
+			`id: 3-.*\n.*"value":3,"history":"\w+"}`, w.Body.String())
 	})
 }
