@@ -27,7 +27,7 @@ func (c *call) attempt(member int) outcome {
 	w := startWatchdog(c.t.attemptTimeout(), (c.keyed || !c.write) && c.body.replayable(), cancel)
 	r := c.outgoing(httptrace.WithClientTrace(ctx, w.trace()), member, w)
 
-	response, err := c.t.base().RoundTrip(r)
+	response, err := c.t.sender().RoundTrip(r)
 	var head []byte
 	streams := false
 	if err == nil {

@@ -87,14 +87,14 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), permanent: true}
 	}
 	if r.URL.Host != "" && t.members.find(r.URL) < 0 {
-		return t.base().RoundTrip(withKeyOfRedirect(r))
+		return t.sender().RoundTrip(withKeyOfRedirect(r))
 	}
 	return newCall(t, r).run()
 }
 
 // CloseIdleConnections closes the connections that no request is using. [http.Client.CloseIdleConnections] calls it.
 func (t *Transport) CloseIdleConnections() {
-	if base, ok := t.base().(interface{ CloseIdleConnections() }); ok {
+	if base, ok := t.sender().(interface{ CloseIdleConnections() }); ok {
 		base.CloseIdleConnections()
 	}
 }
@@ -105,7 +105,8 @@ func (t *Transport) attemptTimeout() time.Duration {
 	return cmp.Or(max(t.AttemptTimeout, 0), defaultAttemptTimeout)
 }
 
-func (t *Transport) base() http.RoundTripper {
+// sender returns Base, or else the Transport's own connections.
+func (t *Transport) sender() http.RoundTripper {
 	if t.Base != nil {
 		return t.Base
 	}

@@ -116,10 +116,11 @@ func TestARedirectIsNoDelivery(t *testing.T) {
 	})
 }
 
-func TestClientsTakeALockInTurnWhileMembersFail(t *testing.T) {
+func TestClientsTakeALockInTurnWhileLeadersAreCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, mux := rafttest.New(t, 3, app.NewMachine, quiet), http.NewServeMux()
-		routes(mux, "", func(r *http.Request) typed.Target { return g.Node(raft.PeerID(r.URL.Host)) })
+		members := map[string]*node.Node{"n1": g.Node("n1"), "n2": g.Node("n2"), "n3": g.Node("n3")}
+		routes(mux, "", func(r *http.Request) typed.Target { return members[r.URL.Host] })
 		transport := client.New("http://n1", "http://n2", "http://n3")
 		transport.Base = inMemory(mux.ServeHTTP)
 
@@ -138,10 +139,9 @@ func TestClientsTakeALockInTurnWhileMembersFail(t *testing.T) {
 		}
 		for range 3 {
 			time.Sleep(lockTTL / 2)
-			leader := g.Leader()
-			g.Crash(leader)
+			g.Partition([]raft.PeerID{g.Leader()})
 			time.Sleep(lockTTL / 3)
-			g.Restart(leader)
+			g.Heal()
 		}
 		clients.Wait()
 	})
