@@ -266,7 +266,7 @@ use raftctl backup. - as FILE is the standard output.`,
 			if datadir.IsHost(from) {
 				from = datadir.GroupPath(from, d.Group)
 			}
-			return t.writeBackup(args[1], func(w io.Writer) error {
+			err = t.writeBackup(args[1], func(w io.Writer) error {
 				_, err := node.Export(node.Options{Dir: from, ID: or(d.ID, "unknown"), Group: d.Group,
 					Cluster: d.Cluster}, w)
 				if err != nil {
@@ -274,6 +274,10 @@ use raftctl backup. - as FILE is the standard output.`,
 				}
 				return nil
 			})
+			if err == nil {
+				t.reportLeftOut(args[0], d)
+			}
+			return err
 		})}
 	divergedFlag(c, &diverged)
 	return c

@@ -83,6 +83,8 @@ func TestDamageIsExplained(t *testing.T) {
 	g.apply("n1", "second", "third")
 	g.stop("n1")
 
+	require.Contains(t, ctl(t, 0, "dir", "export", dir, backup+"1"), "lacks 2 commands")
+
 	flip(t, filepath.Join(dir, "log", "*.seg"), "second")
 	before := files(t, dir)
 	out := ctl(t, exitDamage, "dir", "verify", dir)
@@ -92,7 +94,7 @@ func TestDamageIsExplained(t *testing.T) {
 	require.Contains(t, log, `"first"`, "what comes before the damage is shown")
 	ctl(t, exitDamage, "dir", "recover", dir)
 
-	ctl(t, 0, "dir", "export", dir, backup)
+	require.Contains(t, ctl(t, 0, "dir", "export", dir, backup), "can't be counted")
 	require.Equal(t, before, files(t, dir), "nothing was changed")
 	require.Contains(t, ctl(t, 0, "dir", "import", g.dir("n7"), backup, "--id", "n7",
 		"--voter", "n7=n7:7000"), "done")

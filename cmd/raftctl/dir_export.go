@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reportLeftOut says how many commands of the log are missing in the backup of a directory's newest snapshot.
+func (t *tool) reportLeftOut(dir string, d *directory) {
+	saved := d.Snapshots[0].Last.Index
+	commands, restores, err := countAfter(dir, d.Group, saved)
+	switch {
+	case err != nil:
+		fmt.Fprintf(t.messages, "warning: the backup lacks the commands after entry %d. They can't be counted: %s\n", saved,
+			printable(err.Error()))
+	case restores > 0:
+		fmt.Fprintf(t.messages, "warning: the backup lacks a restore, and %d commands, that follow entry %d in the log\n",
+			commands, saved)
+	case commands == 1:
+		fmt.Fprintf(t.messages, "warning: the backup lacks 1 command that follows entry %d in the log\n", saved)
+	case commands > 0:
+		fmt.Fprintf(t.messages, "warning: the backup lacks %d commands that follow entry %d in the log\n", commands, saved)
+	default:
+		fmt.Fprintln(t.messages, "the backup lacks no command of this member's log")
+	}
+}
+
+// countAfter counts the commands and the complete restores in a group's log that follow an entry.
+func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, restores int, err error) {
+	d, err := datadir.OpenStopped(dir, func([]raft.GroupID) (raft.GroupID, error) { return group, nil }, nil)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer d.Close()
+	if d.LogError != nil {
+		return 0, 0, d.LogError
+	}
+	if d.LacksState {
+		return 0, 0, fmt.Errorf("the log begins with entry %d", d.First)
+	}
+	err = d.Entries(index+1, d.Last.Index, func(e *raft.Entry) error {
+		switch e.Kind {
+		case raft.EntryCommand:
+			commands += min(len(e.Data), 1) // a barrier has no data
+		case raft.EntrySession:
+			if s, err := message.DecodeSession(e.Data); err != nil || s.Op == message.SessionCommand {
+				commands++
+			}
+		case raft.EntryRestore:
+			if c, err := message.DecodeRestoreChunk(e.Data); err == nil && c.Last {
+				restores++
+			}
+		}
+		return nil
+	})
+	return commands, restores, err
+}
