@@ -22,6 +22,8 @@ import (
 
 const (
 	adminPath = "/raft"
+	// nameHeader tells the web page the name of the service.
+	nameHeader = "Raft-Service"
 
 	headerTime = 10 * time.Second
 	idleTime   = 11 * time.Minute // longer than load balancers keep a connection, so they close it
@@ -179,6 +181,7 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	case isRetry(r): // the admin routes have no keys
 		fail(w, bridge.ErrKeyIgnored)
 	case h != nil:
+		w.Header().Set(nameHeader, url.PathEscape(s.config.Name))
 		(*h).ServeHTTP(w, r)
 	case r.URL.Path == adminPath+"/healthz":
 		Reply(w, map[string]bool{"ok": true}, nil)

@@ -1,7 +1,7 @@
 // Shows a cluster: its verdict, its processes by zone, its moves, and a table of some groups. What
 // it loads does not grow with the number of groups, and it wakes none of them.
 
-import { $, count, fill, get, keepShowing, make, number, show, showFailure } from "./parts.js";
+import { $, count, fill, get, keepShowing, make, named, number, show, showFailure } from "./parts.js";
 
 const link = (text, href) => Object.assign(make("a", "", text), { href });
 const pageOf = id => `./~${encodeURIComponent(id)}/`;
@@ -138,7 +138,7 @@ $("events").onclick = ({ target }) => {
 
 keepShowing(async () => {
   const cluster = await get("cluster");
-  document.title = `Raft cluster${cluster.cluster ? ` ${cluster.cluster}` : ""}`;
+  document.title = named(`Raft cluster${cluster.cluster ? ` ${cluster.cluster}` : ""}`);
   show($("title"), `${document.title}, as ${cluster.id} sees it`);
   show($("summary"), summary(cluster));
   if (filter.state.length === 1) {

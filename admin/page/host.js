@@ -1,6 +1,6 @@
 // Shows all groups of a Host: a square for each, and a table of some. It wakes none of them.
 
-import { $, count, fill, get, keepShowing, make, number, show, showFailure } from "./parts.js";
+import { $, count, fill, get, keepShowing, make, named, number, show, showFailure } from "./parts.js";
 
 const address = group => `?${new URLSearchParams({ group })}`;
 const link = group => Object.assign(make("a", "", group), { href: address(group) });
@@ -140,7 +140,7 @@ async function allGroups(after) {
 
 async function update() {
   [host, groups] = await Promise.all([get("status"), allGroups(), showTable()]);
-  document.title = `Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`;
+  document.title = named(`Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`);
   show($("title"), document.title);
   show($("summary"), summary(host.health));
   if (filter.state.length === 1) {

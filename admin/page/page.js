@@ -423,7 +423,7 @@ function update(view) {
   history.push(view);
   while (view.time - history[0].time > minute + 1000) history.shift();
 
-  const title = view.load ? "A replicated counter" : `Raft group ${view.group ?? ""}`;
+  const title = view.load ? "A replicated counter" : `${service && `${service} · `}Raft group ${view.group ?? ""}`;
   show($("title"), title + (view.sleeping ? ", sleeping" : ""));
   document.title = `${view.leader || "no leader"} · ${title}`;
   show($("summary"), summary(view));
@@ -449,6 +449,7 @@ function update(view) {
 }
 
 let lost = false;
+let service = ""; // the name of a program of package service
 
 async function poll() {
   try {
@@ -458,6 +459,7 @@ async function poll() {
     if (!r.ok) throw new Error(body.error);
     if (lost) $("failure").hidden = true;
     lost = false;
+    service = decodeURIComponent(r.headers.get("Raft-Service") ?? "");
     update(understand(body));
   } catch (e) {
     if (!lost) fail(`The status could not be loaded: ${e.message}`);

@@ -34,8 +34,14 @@ export async function get(path, parameters = {}) {
     { cache: "no-store", signal: AbortSignal.timeout(20_000) });
   const body = await r.json();
   if (!r.ok) throw new Error(body.error);
+  service = decodeURIComponent(r.headers.get("Raft-Service") ?? "");
   return body;
 }
+
+let service = ""; // the name of a program of package service
+
+// named puts the name of the service before a title.
+export const named = title => service ? `${service} · ${title}` : title;
 
 export function showFailure(e) {
   $("failure").hidden = !e;
