@@ -29,11 +29,11 @@ type color int
 
 func (c color) MarshalText() ([]byte, error) { return []byte([]string{"red", "green"}[c]), nil }
 
-type base struct{ Owner string }
+type owned struct{ Owner string }
 
 func TestOrdinaryValuesMatchEncodingJSON(t *testing.T) {
 	type job struct {
-		base
+		owned
 		ID      uint64    `json:"id,string"`
 		Until   time.Time `json:"until,omitzero"`
 		Note    string    `json:",omitempty"`
@@ -49,7 +49,7 @@ func TestOrdinaryValuesMatchEncodingJSON(t *testing.T) {
 		Big     *big.Int
 	}
 	v := job{
-		base: base{"ann \"é\"\n"}, ID: math.MaxUint64, At: time.Unix(1e9, 5).UTC(), Bytes: []byte{0, 255},
+		owned: owned{"ann \"é\"\n"}, ID: math.MaxUint64, At: time.Unix(1e9, 5).UTC(), Bytes: []byte{0, 255},
 		Next: &job{Note: "x"}, Floats: []float32{0.1, 1e30}, Colors: map[color]color{0: 1},
 		Numbers: map[int]bool{10: true, -2: false}, Address: netip.IPv6Loopback(), Big: big.NewInt(7),
 	}
