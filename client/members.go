@@ -35,7 +35,7 @@ type health struct {
 
 func newMembers(urls []string) (*members, error) {
 	if len(urls) == 0 {
-		return nil, errors.New("New needs the URL of at least one member")
+		return nil, errors.New("the call of New needs the URL of at least one member")
 	}
 	m := &members{}
 	for i, text := range urls {
