@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -75,9 +76,9 @@ func (o *observer) NeedsTrial(cmd []byte) bool {
 }
 
 // Try passes a trial on, and notes a panic for which the member refuses the command.
-func (o *observer) Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
+func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	m := typedWithin(o.machine)
-	proposal, err := m.(typedMachine).Try(cmd, next, confirmed)
+	proposal, err := m.(typedMachine).Try(ctx, cmd, next, confirmed)
 	if p, panicked := errors.AsType[panicError](err); panicked && confirmed {
 		value, stack := p.TypedPanic()
 		o.panics.add(panicNote(m, cmd, value, stack))

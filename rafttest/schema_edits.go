@@ -168,6 +168,8 @@ func (c *comparison) changed(path string) {
 		c.changedSetting(path, edit)
 	case r == inQuery:
 		c.allow("%s %s", edit, queryNote)
+	case r == isCommand && c.was["atomic"] != "" && c.raisesVersion() && now == "since "+c.now["version"]:
+		c.allow("%s That suits the fix of a panic. The command is refused %s.", edit, gated)
 	case r == isCommand:
 		c.refuse("%s typed.Since names the version that added the command, and never changes.", edit)
 	case holds(now, was) && r == inArgument && c.ownCodec():

@@ -131,6 +131,8 @@ func TestSchemaNamesEachEdit(t *testing.T) {
 		"a command gets Since later": {withCommand[item, item](release[first, item, item](), "old"),
 			withCommand[item, item](release[first, item, item](), "old", typed.Since(2)), breaks,
 			"never changes"},
+		"an atomic command is fixed with Since": {withCommand[item, item](release[first, item, item](typed.Atomic()), "old"),
+			withCommand[item, item](release[first, item, item](typed.Atomic()), "old", typed.Since(2)), safe, "the fix of a panic"},
 		"the version falls": {release[first, item, item](typed.Since(3)), release[first, item, item](),
 			breaks, "typed.Since(3)"},
 		"the codec changes": {nil, release[first, item, item](typed.Codec(json.Marshal, json.Unmarshal)),

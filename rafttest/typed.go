@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 
@@ -26,7 +27,7 @@ type typedMachine interface {
 	TypedStateSaver() (fsm.Saver, error)
 	TypedTrial(e raft.Entry) (value string, stack []byte)
 	NeedsTrial(cmd []byte) bool
-	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 	Losses() []string
 }
 

@@ -212,19 +212,28 @@ func TestTrialSeesCommandsThatHaveCompleted(t *testing.T) {
 	}
 }
 
-func TestRetryWithAKeyIsNotTriedUntilTheKeyExpires(t *testing.T) {
+func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall(typed.Atomic())
 		g := rafttest.New(t, 1, h.NewMachine, quiet)
 		n, hold := g.Node("n1"), hallHold{User: "ann", Seats: []string{"a"}}
 		must(h.put.Do(ctx, n, freeSeats("a")))
 		first := must(h.hold.Do(ctx, n, hold, typed.Key("k")))
+		must(h.put.Do(ctx, n, freeSeats("a")))
+		session := must(n.NewSession(ctx)).ID()
+		inSession := must(n.Apply(ctx, h.hold.Encode(hold), node.Once(session, 1)))
 		must(h.put.Do(ctx, n, map[string]*hallSeat{"a": nil}))
 
+		require.Equal(t, inSession.Value, must(n.Apply(ctx, h.hold.Encode(hold), node.Once(session, 1))).Value)
+		_, err := h.hold.Result(must(n.Apply(ctx, h.hold.Encode(hold), node.Once(session, 2))).Value)
+		requireFails(t, err, bridge.ErrFinal, raft.NotAppended)
+		require.ErrorContains(t, err, "would panic")
+
+		time.Sleep(time.Hour - time.Second)
 		require.Equal(t, first, must(h.hold.Do(ctx, n, hold, typed.Key("k"))))
 
-		time.Sleep(time.Hour + time.Second) // no command removes the expired key from the table
-		_, err := h.hold.Do(ctx, n, hold, typed.Key("k"))
+		time.Sleep(2 * time.Second) // no command removes the expired key from the table
+		_, err = h.hold.Do(ctx, n, hold, typed.Key("k"))
 		requireWouldPanic(t, err)
 	})
 }
@@ -414,4 +423,34 @@ func TestFixThatReturnsAnErrorStopsNoOlderMember(t *testing.T) {
 		_, err := buggy.hold.Do(ctx, g.Node("n1"), bad, typed.Key("n3"))
 		require.EqualError(t, err, "for good: the seat is taken", "a retry gets the same answer")
 	})
+}
+
+func TestAlarmThatIsFixedWithSinceStopsNoOlderMember(t *testing.T) {
+	buggy, fixed := newHall(typed.Atomic()), typed.New[hall](typed.Atomic())
+	typed.Command(fixed, "put", (*hall).Put)
+	typed.Command(fixed, "hold", (*hall).Hold)
+	typed.Alarm(fixed, "expire", (*hall).NextExpiry, func(h *hall, _ raft.Entry) { h.Expires = typed.Map[int64, string]{} },
+		typed.Since(2))
+	bubble.Test(t, func(t *testing.T) {
+		ctx, g := t.Context(), newReleases(t, buggy.NewMachine)
+		must(buggy.put.Do(ctx, g.Node("n1"), freeSeats("a")))
+		must(buggy.hold.Do(ctx, g.Node("n1"), hallHold{"ann", []string{"a"}, time.Second}))
+		must(buggy.put.Do(ctx, g.Node("n1"), map[string]*hallSeat{"a": nil}))
+		time.Sleep(2 * time.Second)
+		require.Contains(t, warning(leaderOf(g.Group), "alarm-late"), "the next typed.Since")
+
+		for _, id := range threeIDs {
+			g.deploy(fixed.NewMachine, id)
+			g.lead(id)
+			g.requireAllRun()
+		}
+
+		time.Sleep(2 * time.Minute)
+		require.Empty(t, warning(leaderOf(g.Group), "alarm-late"))
+	})
+}
+
+func TestUnexportedIndexIsGuardedLikeAStoredMap(t *testing.T) {
+	app, _ := newAttic(typed.Atomic())
+	require.Contains(t, panicOf(func() { atticOf(app.NewMachine()).index.Set(1, true) }), "changed outside a command")
 }

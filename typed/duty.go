@@ -172,7 +172,8 @@ func (w *worker) trouble() string {
 	if errors.Is(w.lastErr, raft.ErrVersion) { // the advice of the duty is for a command that runs
 		backlog = "the group does not take its command yet; finish the upgrade"
 	} else if final {
-		backlog = "its command is refused until the program is corrected"
+		backlog = "its command is refused; correct the program, and give the corrected alarm the next typed.Since, so " +
+			"that it rings only when all members are upgraded"
 	}
 	text := fmt.Sprintf("%s is behind: %s", w.name, backlog)
 	if w.lastErr != nil {

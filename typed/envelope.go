@@ -38,7 +38,7 @@ type envelope struct {
 	limits   limits // likewise
 	arg      []byte
 
-	// refusal is the reply of a command whose method has returned an error on trial, and is nil for any other command.
+	// refusal is the reply of a command whose method has failed on trial, and is nil for any other command.
 	// The method is not called again for such an entry.
 	refusal []byte
 
@@ -123,7 +123,7 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 	if c.arg = r.rest; r.short {
 		return c, errors.New("it is cut short")
 	}
-	if flags&flagRefused != 0 && (!c.atomic || len(c.refusal) == 0 || c.refusal[0] != replyRefusal) {
+	if flags&flagRefused != 0 && (!c.atomic || len(c.refusal) == 0 || c.refusal[0] != replyRefusal && c.refusal[0] != replyPanicked) {
 		return c, errors.New("its refusal is invalid")
 	}
 	if flags&flagExpiry != 0 && (!c.keyed || c.expires <= 0 || c.expiryOmitted) {

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Fallback lets a [Command] replace an old one without downtime. While the group refuses the new command with
-// raft.ErrVersion, because some member is not upgraded yet, [CommandOf.Do] sends the old command instead:
+// Fallback lets a [Command] replace an old one without downtime. Until the group has reached the version of the
+// new command's [Since], [CommandOf.Do] sends the old command instead:
 //
 //	enqueue2 = typed.Command(app, "enqueue2", (*Queue).Enqueue2, typed.Since(2),
 //		typed.Fallback(enqueue,
@@ -74,6 +75,9 @@ func (m *method) setFallback(f *fallback) error {
 		return fmt.Errorf("the functions of Fallback take a %v and return a %v, but the command takes a %v and returns a %v",
 			f.argType, f.resultType, m.argType, m.resultType)
 	}
+	if f != nil && m.since == 0 {
+		return errors.New("a command with a Fallback needs the option Since")
+	}
 	m.fallback = f
 	return nil
 }
@@ -82,6 +86,13 @@ func (m *method) setFallback(f *fallback) error {
 func (c *CommandOf[A, R]) doOrFallBack(ctx context.Context, to Target, arg A, o DoOption) (R, error) {
 	result, err := c.do(ctx, to, arg, o)
 	if c.method.fallback == nil || !isTooEarly(err) {
+		return result, err
+	}
+	// A later release may be refused for another reason, such as a new field of the argument, which the fallback would
+	// drop. An empty command with the same version tells the two apart, and is not appended while the version is too low.
+	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(c.method.since)); probe == nil {
+		return c.do(ctx, to, arg, o) // the version may have risen just now
+	} else if !isTooEarly(probe) {
 		return result, err
 	}
 	return c.method.fallback.send.(sendOld[A, R])(ctx, to, arg, o, err)

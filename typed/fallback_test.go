@@ -71,3 +71,25 @@ func TestFallbackMustFitItsCommand(t *testing.T) {
 
 	require.Contains(t, text, "return a int, but the command takes a typed_test.ticketRequest and returns a string")
 }
+
+func TestFallbackDoesNotDropAFieldOfALaterRelease(t *testing.T) {
+	type laterRequest struct {
+		Count          int
+		Urgent, DryRun bool
+	}
+	second, third := typed.New[tickets](), typed.New[tickets]()
+	typed.Command(second, "sell", (*tickets).Sell)
+	typed.Command(second, "sell2", (*tickets).Sell2, typed.Since(2))
+	sell := typed.Command(third, "sell2", func(*tickets, raft.Entry, laterRequest) (string, error) { return "", nil },
+		typed.Since(2), typed.Fallback(typed.Command(third, "sell", (*tickets).Sell),
+			func(r laterRequest) (int, bool) { return r.Count, !r.Urgent }, strconv.Itoa))
+	bubble.Test(t, func(t *testing.T) {
+		g := newReleases(t, second.NewMachine)
+		g.requireAllRun()
+		g.deploy(third.NewMachine, "n3")
+
+		_, err := sell.Do(t.Context(), g.Node("n3"), laterRequest{Count: 1, DryRun: true})
+
+		requireFails(t, err, raft.ErrVersion, raft.NotAppended)
+	})
+}

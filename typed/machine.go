@@ -40,6 +40,7 @@ type machine struct {
 	runs uint64
 	// savepoint holds the state from before the atomic command or trial that is running.
 	savepoint savepoint
+	trialLock trialLock
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
@@ -153,7 +154,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 		}
 		return reply, nil
 	}
-	if reply, err = m.run(e, &c); err == nil {
+	if reply, err = m.run(e, &c); err == nil && reply[0] != replyPanicked {
 		m.keys.add(&c, record, string(reply))
 	}
 	return reply, err

@@ -27,12 +27,13 @@ var (
 // so that the first caller gets the same as a retry, and shares no memory with the state. Its first
 // byte says what follows. The numbers are part of the format of snapshots.
 const (
-	replyResult  = 0 // the encoded result
-	replyRefusal = 1 // the text, and those of the sentinels, each after its length
-	replyLost    = 2 // why there is no result
-	replyReused  = 3
-	replyFull    = 4 // the details, as text
-	replyEarly   = 5 // likewise
+	replyResult   = 0 // the encoded result
+	replyRefusal  = 1 // the text, and those of the sentinels, each after its length
+	replyLost     = 2 // why there is no result
+	replyReused   = 3
+	replyFull     = 4 // the details, as text
+	replyEarly    = 5 // likewise
+	replyPanicked = 6 // the value of a panic on trial, as text
 
 	replyExpired     = 8 // the time of the entry, in Unix milliseconds
 	replyNeedsExpiry = 9
@@ -130,6 +131,8 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 		return zero, op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.number())).UTC()})
 	case replyNeedsExpiry:
 		return zero, op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
+	case replyPanicked:
+		return zero, op.fail(m, raft.NotAppended, "%w", bridge.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
 	case replyEarly:
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

@@ -17,8 +17,20 @@ type copier struct {
 	fields []copiedField
 	// marshals is set for a type that is copied by its MarshalBinary and UnmarshalBinary, as at a restart.
 	marshals bool
-	// mayFail is set if some values can't be copied, because the type contains itself or has such methods.
-	mayFail bool
+	// remarshals is set if the type, or any part of it, is copied in that way.
+	remarshals bool
+	// recursive is set if the type, or any part of it, contains itself.
+	recursive bool
+}
+
+// mayFail reports whether some values of the type can't be copied.
+func (c *copier) mayFail() bool { return c.remarshals || c.recursive }
+
+// include records that the type has a part with another copier, which may be nil.
+func (c *copier) include(part *copier) {
+	if part != nil {
+		c.remarshals, c.recursive = c.remarshals || part.remarshals, c.recursive || part.recursive
+	}
 }
 
 type copiedField struct {
@@ -39,7 +51,7 @@ func marshalsItself(t reflect.Type) bool {
 // newCopier returns the copier of a type, or why there is none. Open has the types that contain t.
 func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *copier, err error) {
 	if outer := open[t]; outer != nil {
-		outer.mayFail = true
+		outer.recursive = true
 		return outer, nil
 	}
 	c = &copier{}
@@ -52,7 +64,7 @@ func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *c
 	case isFlat(t):
 		return nil, nil
 	case marshalsItself(t):
-		c.marshals, c.mayFail = true, true
+		c.marshals, c.remarshals = true, true
 	case k == reflect.Struct:
 		err = c.addFields(t, path, open)
 	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Array || k == reflect.Map:
@@ -60,7 +72,7 @@ func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *c
 			path += "[]"
 		}
 		c.elem, err = newCopier(t.Elem(), path, open)
-		c.mayFail = c.mayFail || c.elem != nil && c.elem.mayFail
+		c.include(c.elem)
 	default:
 		err = fmt.Errorf("%s is a %v, which typed.Atomic can't copy: keep it outside the state", path, t)
 	}
@@ -75,14 +87,14 @@ func (c *copier) addFields(t reflect.Type, path string, open map[reflect.Type]*c
 		embedded := f.Anonymous && f.Type.Kind() == reflect.Struct && !marshalsItself(f.Type)
 		if !f.IsExported() && !embedded || f.Tag.Get("codec") == "-" {
 			return fmt.Errorf("%s.%s is a %v that is unexported or not stored, so typed.Atomic can't copy it: store it, "+
-				"or give %v the methods MarshalBinary and UnmarshalBinary", path, f.Name, f.Type, t)
+				"or make it a typed.Map in the state's own struct", path, f.Name, f.Type)
 		}
 		field, err := newCopier(f.Type, path+"."+f.Name, open)
 		if err != nil {
 			return err
 		}
 		c.fields = append(c.fields, copiedField{f.Index[0], field})
-		c.mayFail = c.mayFail || field.mayFail
+		c.include(field)
 	}
 	return nil
 }

@@ -1,9 +1,12 @@
 package typed
 
 import (
+	"context"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -12,7 +15,7 @@ import (
 
 func TestFailedAppendsCopyAFullLogOnlyOnce(t *testing.T) {
 	var state struct{ Events Log[int] }
-	plan := newRollbackPlan(reflect.TypeOf(state))
+	plan := newRollbackPlan(reflect.TypeOf(state), false)
 	for i := range 100 {
 		state.Events.Append(raft.Entry{Index: 1}, "", i)
 	}
@@ -30,4 +33,21 @@ func TestFailedAppendsCopyAFullLogOnlyOnce(t *testing.T) {
 	grown := &state.Events.events.events[0]
 	require.Same(t, grown, appendAndRollBack())
 	require.Len(t, state.Events.events.events, 100)
+}
+
+func TestTrialStopsWaitingForTheLockWhenItsContextEnds(t *testing.T) {
+	var l trialLock
+	var mu sync.RWMutex
+	mu.RLock() // a slow query
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+
+	for range 3 {
+		require.ErrorIs(t, l.run(ctx, &mu, func() { t.Error("the trial has run") }), context.DeadlineExceeded)
+	}
+
+	mu.RUnlock()
+	ran := false
+	require.NoError(t, l.run(t.Context(), &mu, func() { ran = true }))
+	require.True(t, ran)
 }

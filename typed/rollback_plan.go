@@ -14,6 +14,7 @@ import (
 type rollbackPlan struct {
 	tables, logs []fieldPath
 	small        []*smallField
+	rebuilds     bool
 
 	// impossible says why some field can't be rolled back at all.
 	impossible error
@@ -48,8 +49,9 @@ func (p fieldPath) then(i int) fieldPath { return append(slices.Clip(p), i) }
 // maxArrayBytes is the size up to which an array is cheap enough to be copied without a tag.
 const maxArrayBytes = 16 << 10
 
-func newRollbackPlan(state reflect.Type) rollbackPlan {
-	var p rollbackPlan
+// newRollbackPlan returns the plan for a state. Rebuilds says that the application has the option [Rebuild].
+func newRollbackPlan(state reflect.Type, rebuilds bool) rollbackPlan {
+	p := rollbackPlan{rebuilds: rebuilds}
 	p.add(state, planned{path: cmp.Or(state.Name(), state.String()), stored: true})
 	return p
 }
@@ -91,6 +93,10 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 			"make an index a typed.Map with the tag `codec:\"-\"`, and keep anything else outside the state", f.path, t))
 	default:
 		c, err := newCopier(t, f.path, map[reflect.Type]*copier{})
+		if err == nil && p.rebuilds && c.remarshals {
+			err = fmt.Errorf("%s has a type with MarshalBinary, so the copy that typed.Atomic makes before each command "+
+				"would lose whatever typed.Rebuild has derived in it: keep it as a value of a typed.Map", f.path)
+		}
 		p.impossible = cmp.Or(p.impossible, err)
 		if p.small = append(p.small, &smallField{f.path, f.at, c}); !f.small {
 			p.noteCostly(t, f)
@@ -122,7 +128,7 @@ func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 // checkCopies panics if a command has left a small field that the next command's savepoint could not copy.
 func (p *rollbackPlan) checkCopies(state any) {
 	for _, f := range p.small {
-		if f.copier.mayFail {
+		if f.copier.mayFail() {
 			f.copier.detach(new(copying), f.at.in(reflect.ValueOf(state).Elem()))
 		}
 	}

@@ -1,6 +1,7 @@
 package typed_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -163,7 +164,7 @@ func applyAt(m fsm.StateMachine, index int, cmd []byte) any {
 }
 
 func try(m fsm.StateMachine, cmd []byte) error {
-	_, err := bridge.TrierOf(m).Try(cmd, raft.LogID{Term: 1, Index: 1}, true)
+	_, err := bridge.TrierOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
 	return err
 }
 
@@ -287,6 +288,7 @@ func TestAtomicRefusesFieldsThatItCannotRollBack(t *testing.T) {
 		".Parts[].cache is a []int that is unexported or not stored": refusalOf[struct {
 			Parts []hiddenPart `codec:",small"`
 		}](),
+		"would lose whatever typed.Rebuild has derived": refusalOf[attic](typed.Rebuild(func(*attic) {})),
 		"make it a field of the state": refusalOf[struct {
 			Logs map[string]*typed.Log[int] `codec:",small"`
 		}](),

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
@@ -52,10 +53,16 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	if err = t.compile(); err != nil {
 		return t, err
 	}
-	if t.rollback = newRollbackPlan(t.goType); o.atomic {
-		err = cmp.Or(t.rollback.impossible, t.rollback.costly)
+	if t.rollback = newRollbackPlan(t.goType, t.rebuild != nil); !o.atomic {
+		return t, nil
 	}
-	return t, err
+	// An atomic state keeps its indexes in Maps that may be unexported. Those get the same guards as the stored Maps.
+	for _, at := range t.rollback.tables {
+		if !slices.ContainsFunc(t.maps, func(index []int) bool { return slices.Equal(index, at) }) {
+			t.maps = append(t.maps, at)
+		}
+	}
+	return t, cmp.Or(t.rollback.impossible, t.rollback.costly)
 }
 
 // compile finds out how states are saved, or why they can't be.

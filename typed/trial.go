@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -31,39 +32,59 @@ const maxRefusalBytes = 4 << 10
 // If the method returns an error on trial, the entry only records that refusal, for the command's key. Members don't
 // call the method again. So a release that has turned a panic into an error can be rolled out while clients go on
 // sending the bad request: the members that still have the panic never run it.
-func (m *machine) Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
+func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		return cmd, nil // the leader's gate refuses it
 	}
 	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
-	refusal, p := m.runOnTrial(&c, command, e)
+	var result trialResult
+	if err := m.trialLock.run(ctx, &m.mu, func() { result = m.runOnTrial(&c, command, e) }); err != nil {
+		return nil, err
+	}
+	refusal, p := result.refusal, result.panic
 	// A command may rely on a state that only its own version makes, and its caller may have a fallback.
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
-	if p != nil {
-		if confirmed {
-			m.logPanic(command, c.arg, p)
-		}
-		return nil, m.refuse(command, p)
-	}
 	atomic := m.notAtomic.Load() == nil
-	if !atomic || len(refusal) > maxRefusalBytes {
-		refusal = nil
+	if p == nil {
+		if !atomic || len(refusal) > maxRefusalBytes {
+			refusal = nil
+		}
+		return c.proposal(cmd, atomic, refusal), nil
 	}
+	var recorded []byte
+	if atomic {
+		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
+	}
+	// A command that has run may well panic if it runs again. Its retry must get the first result, unless the key expires
+	// before the retry is committed.
+	if result.keyKnown && atomic {
+		return recorded, nil
+	} else if result.keyKnown {
+		return c.proposal(cmd, false, nil), nil
+	}
+	if confirmed {
+		m.logPanic(command, c.arg, p)
+	}
+	return recorded, m.refuse(command, p, c.keyed)
+}
+
+// proposal returns the encoded command cmd with another flag and refusal.
+func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	if c.atomic == atomic && c.refusal == nil && refusal == nil {
-		return cmd, nil
+		return cmd
 	}
 	c.atomic, c.refusal = atomic, refusal
-	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16)), nil
+	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
 // refuse returns the error for the caller of a command that has panicked on trial.
-func (m *machine) refuse(command *method, p *trialPanic) error {
+func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
 		command.name, m.id, p.value))
-	if err = (panicError{err, p}); p.keyUnused {
+	if err = (panicError{err, p}); keyed {
 		return bridge.KeyUnused(err)
 	}
 	return err
@@ -73,29 +94,33 @@ func (m *machine) refuse(command *method, p *trialPanic) error {
 // than its trial, and by then more work may be due.
 const alarmLead = 50 * time.Millisecond
 
-// runOnTrial runs a command and undoes it. It returns the reply if the method returns an error, or the method's panic.
-func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (refusal []byte, p *trialPanic) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// trialResult is what a trial has found.
+type trialResult struct {
+	// refusal is the reply if the method has returned an error, and otherwise nil.
+	refusal []byte
+	panic   *trialPanic
+	// keyKnown is set if a command has already run with the same key.
+	keyKnown bool
+}
+
+// runOnTrial runs a command and undoes it. The caller holds the lock for writing.
+func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
+	if m.torn || m.Ended() {
+		return r // the method will not be called
+	}
 	// More entries may have been applied while the call waited for the lock.
 	if e.Index = max(e.Index, m.latestIndex+1); e.Time.Before(m.latest) {
 		e.Time = m.latest
 	}
-	keyLeft := m.keyTimeLeft(c, e.Time)
-	if m.torn || m.Ended() || keyLeft > keyMargin(c) {
-		return nil, nil // the method will not be called
-	}
+	r.keyKnown = m.keyTimeLeft(c, e.Time) >= 0
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)
-	refusal, p = m.callAndRollBack(&e, c)
-	if p == nil && command.alarm {
+	r.refusal, r.panic = m.callAndRollBack(&e, c)
+	if r.panic == nil && command.alarm {
 		e.Time = e.Time.Add(alarmLead)
-		_, p = m.callAndRollBack(&e, c)
+		_, r.panic = m.callAndRollBack(&e, c)
 	}
-	if p != nil {
-		p.keyUnused = c.keyed && keyLeft < 0
-	}
-	return refusal, p
+	return r
 }
 
 // keyTimeLeft returns for how long the group still remembers the key of a command. The result is negative if the command
@@ -107,16 +132,10 @@ func (m *machine) keyTimeLeft(c *envelope, now time.Time) time.Duration {
 	return m.keys.timeLeft(c, now)
 }
 
-// keyMargin returns how long a key must last for a retry to need no trial. If the key expired before the retry's entry,
-// the method would be called again.
-func keyMargin(c *envelope) time.Duration { return min(c.limits.keepFor()/4, time.Minute) }
-
 // trialPanic is a panic that a trial has recovered.
 type trialPanic struct {
 	value string // bounded, and quoted
 	stack []byte
-	// keyUnused is set if the command has a key with which no command has run.
-	keyUnused bool
 }
 
 func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p *trialPanic) {

@@ -1,6 +1,8 @@
 package bridge
 
 import (
+	"context"
+
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -10,9 +12,12 @@ type Trier interface {
 	// NeedsTrial reports whether cmd must be passed to Try.
 	NeedsTrial(cmd []byte) bool
 	// Try runs a command as if it were the entry next, and undoes its changes. It returns the command to propose, or
-	// why nothing may be proposed. Unless confirmed is set, the state may be that of a deposed leader, and the caller
+	// why the command is refused. Unless confirmed is set, the state may be that of a deposed leader, and the caller
 	// must not trust an error.
-	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	//
+	// With an error it may also return a command, which only records that refusal. The caller proposes that command if
+	// the call may be a retry in a session, because only the log can tell whether an earlier attempt was applied.
+	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
 // TrierOf returns the [Trier] among a state machine and those that it wraps, or nil.

@@ -13,7 +13,7 @@ type Trier interface {
 	// NeedsTrial reports whether cmd must be passed to Try.
 	NeedsTrial(cmd []byte) bool
 	// Try returns the command to propose, or why nothing may be proposed.
-	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
 // tryAndAttempt proposes a command once, after its trial if the state machine asks for one.
@@ -35,7 +35,8 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 	if err != nil {
 		return Result{}, r.Wrap("apply", raft.NotAppended, errors.Unwrap(err))
 	}
-	if cmd, err = trier.Try(cmd, raft.LogID{Term: r.view.Load().Term, Index: applied + 1}, true); err != nil {
+	cmd, err = r.try(ctx, cmd, raft.LogID{Term: r.view.Load().Term, Index: applied + 1}, true)
+	if err != nil && (o.Session == nil || cmd == nil) {
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
 	return r.attempt(ctx, cmd, o)
@@ -52,7 +53,7 @@ func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions)
 	}
 	applied, err := r.Read(ctx, ReadOptions{Mode: Stale, AtLeast: committed})
 	if err == nil {
-		cmd, err = r.opts.Trier.Try(cmd, raft.LogID{Term: v.Term, Index: applied + 1}, false)
+		cmd, err = r.try(ctx, cmd, raft.LogID{Term: v.Term, Index: applied + 1}, false)
 	}
 	if err != nil {
 		return Result{}, false, nil
@@ -62,6 +63,16 @@ func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions)
 	result, err := r.attempt(ctx, cmd, tied)
 	termEnded := o.ExpectTerm == 0 && errors.Is(err, raft.ErrTermChanged) && raft.OutcomeOf(err) == raft.NotAppended
 	return result, !termEnded, err
+}
+
+// try counts a command as pending while it waits for its trial, so that a state machine that hangs makes further
+// callers fail with ErrBusy.
+func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
+	if err := r.admit(len(cmd)); err != nil {
+		return nil, err
+	}
+	defer r.release(int64(raft.FrameHead + len(cmd)))
+	return r.opts.Trier.Try(ctx, cmd, next, confirmed)
 }
 
 // checkMayWait returns the refusal that a command with NoForward gets from a member that does not lead. Such a command
