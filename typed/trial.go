@@ -80,6 +80,16 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
+// BeforeTrial returns a command without its flag and refusal, so that a session recognizes a retry whose trial had
+// another result. A command of an application without [Atomic] stays as it is.
+func (m *machine) BeforeTrial(cmd []byte) []byte {
+	c, err := decodeEnvelope(cmd)
+	if err != nil {
+		return cmd
+	}
+	return c.proposal(cmd, false, nil)
+}
+
 // refuse returns the error for the caller of a command that has panicked on trial.
 func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",

@@ -34,7 +34,8 @@ type Applier struct {
 	batcher fsm.BatchApplier
 	leader  fsm.LeaderWatcher
 	watcher fsm.ConfigurationWatcher
-	witness bool // see [NewWitness]
+	typed   typedMachine // nil unless the state machine is of package typed
+	witness bool         // see [NewWitness]
 
 	// Progress, if set, is called for every entry, before its waiter is notified.
 	Progress func(applied raft.Index)
@@ -97,6 +98,7 @@ func New(m fsm.StateMachine, applied raft.Index) *Applier {
 func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits) *Applier {
 	a := &Applier{machine: m, applied: raft.LogID{Index: applied}, sessions: newSessions(limits)}
 	a.ledger.restart(applied)
+	a.typed = findTyped(m)
 	a.durable, _ = m.(fsm.Durable)
 	a.batcher, _ = m.(fsm.BatchApplier)
 	a.leader, _ = m.(fsm.LeaderWatcher)

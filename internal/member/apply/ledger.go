@@ -82,7 +82,7 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 
 // takeSession calls [sessions.take] for the entry at index i, and records a skipped command in the ledger.
 func (a *Applier) takeSession(i raft.Index, c *message.Session) *settled {
-	known := a.sessions.take(c)
+	known := a.sessions.take(a.asSent(c))
 	if known != nil && c.Op == message.SessionCommand {
 		a.ledger.note(i)
 	}

@@ -7,9 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/raft"
 )
 
 // Panic is the error for a panic that was recovered. Its text is short, because callers get it; the
@@ -80,12 +77,6 @@ func (e withoutArgument) Error() string { return e.text }
 // Unwrap is for [errors.Is].
 func (e withoutArgument) Unwrap() error { return e.fault }
 
-// commandReporter is a state machine of package typed, which knows the command that it is running.
-type commandReporter interface {
-	// RunningCommand returns the index 0 if no command is running.
-	RunningCommand() (index raft.Index, name, argument string)
-}
-
 // locatePanic returns the error for a panic of the state machine, with the entry that has caused it, as exactly as that
 // is known. It must be called by the deferred function.
 func (a *Applier) locatePanic(panicked any) *Panic {
@@ -93,23 +84,12 @@ func (a *Applier) locatePanic(panicked any) *Panic {
 	if a.batchEnd > a.at {
 		detail = fmt.Sprintf("that entry begins a batch, and the cause may be any entry up to index %d", a.batchEnd)
 	}
-	if reporter := findReporter(a.machine); reporter != nil {
-		if index, name, arg := reporter.RunningCommand(); index != 0 {
+	if a.typed != nil {
+		if index, name, arg := a.typed.RunningCommand(); index != 0 {
 			at, detail, argument = index, fmt.Sprintf("the command is %q", name), arg
 		}
 	}
 	p := Recovered(fmt.Sprintf("the state machine at index %d", at), panicked)
 	p.Detail, p.Argument = detail, argument
 	return p
-}
-
-// findReporter returns the [commandReporter] among a state machine and those that it wraps, or nil.
-func findReporter(sm fsm.StateMachine) commandReporter {
-	switch m := sm.(type) {
-	case commandReporter:
-		return m
-	case interface{ Unwrap() fsm.StateMachine }:
-		return findReporter(m.Unwrap())
-	}
-	return nil
 }
