@@ -228,11 +228,12 @@ func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
 		key := typed.ExpiringKey("k", time.Now().Add(8*time.Second))
 		must(once.Do(ctx, n, none{}, key))
 		time.Sleep(7 * time.Second)
-		require.Equal(t, 1, must(once.Do(ctx, n, none{}, key)), "a retry needs no trial")
+		require.Equal(t, 1, must(once.Do(ctx, n, none{}, key)), "a retry gets its first result")
 		_, err := once.Do(ctx, n, none{}, typed.ExpiringKey("other", time.Now().Add(time.Minute)))
 		require.ErrorIs(t, err, bridge.ErrKeyUnused)
 		_, err = once.Do(ctx, n, none{}, typed.ExpiringKey("forgotten", time.Now().Add(-time.Minute)))
-		require.ErrorIs(t, err, bridge.ErrKeyUnchecked)
+		require.ErrorContains(t, err, "its idempotency key has expired")
+		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
 	})
 }
 
