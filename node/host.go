@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -24,6 +25,7 @@ type Host struct {
 	runtime *replica.Host
 
 	ownCommands chan struct{} // a semaphore of size maxOwnCommands
+	calls       bridge.Calls  // of all members
 }
 
 // adminHandle lets package admin store drain and deletion records in the Host that embeds it.
@@ -49,7 +51,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	}
 	o.Logger = h.Logger()
 	own := make(chan struct{}, maxOwnCommands)
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own, bridge.Calls{}}, nil
 }
 
 // ID returns HostOptions.ID.
@@ -73,4 +75,11 @@ func (h *Host) Err() error { return h.runtime.Err() }
 
 // Metrics returns the sums over all members that the Host has run, including those that have stopped, so no count ever
 // decreases. SinceSnapshot is 0. Like [Host.Status] it wakes no group.
-func (h *Host) Metrics() Metrics { return metricsOf(h.runtime.Metrics()) }
+func (h *Host) Metrics() Metrics {
+	m := metricsOf(h.runtime.Metrics())
+	m.addCalls(&h.calls)
+	for n := range h.Groups() {
+		m.addUndelivered(n)
+	}
+	return m
+}

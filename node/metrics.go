@@ -37,6 +37,13 @@ type Metrics struct {
 	// LogRoom estimates how many more bytes of entries the disk can take. It is less than the free space, because the
 	// log preallocates its files. It is -1 if the store reports no limit.
 	LogRoom int64
+
+	// Commands and Queries have an entry for each name that an application of package typed has registered. They are nil
+	// for a member of a [Host], which counts the calls of all its members together.
+	Commands, Queries map[string]CallMetrics
+	// Undelivered counts the events that wait for a delivery of a typed.Feed, once for each delivery. Every member of a
+	// group has them, and a Host adds up those of its members.
+	Undelivered uint64
 }
 
 // Histogram is a distribution of durations.
@@ -54,7 +61,12 @@ type Bucket struct {
 
 // Metrics returns what this member has done since it was started. It takes some microseconds: call
 // it for each scrape, not for each request. It may be called on a member that has ended.
-func (n *Node) Metrics() Metrics { return metricsOf(n.replica.Metrics()) }
+func (n *Node) Metrics() Metrics {
+	m := metricsOf(n.replica.Metrics())
+	m.addCalls(&n.calls)
+	m.addUndelivered(n)
+	return m
+}
 
 func metricsOf(m replica.Metrics) Metrics {
 	return Metrics{

@@ -18,6 +18,7 @@ type Node struct {
 
 	translated atomic.Pointer[translation] // the cache of statusOf
 	refused    refusals
+	calls      bridge.Calls // empty for a member of a Host
 }
 
 // newNode returns a Node around the replica that create returns. The member is not running yet.

@@ -25,6 +25,7 @@ func Start(o Options) (*Node, error) {
 			raft.ErrFormat, o.Dir)
 	}
 	n := newNode(o, replica.NewSole)
+	n.countCallsIn(&n.calls)
 	if err := replica.StartSole(n.replica); err != nil {
 		return nil, err
 	}

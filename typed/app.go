@@ -43,6 +43,7 @@ type registry struct {
 type method struct {
 	app    *registry
 	name   string
+	number int // its position among all commands and queries, in the order of registration
 	since  uint32
 	errors map[string]error // those of [Errors], by their text
 	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
@@ -169,6 +170,7 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 	case r.sealed:
 		return errSealed
 	}
+	m.number = len(r.commands) + len(r.queries)
 	all[m.name] = m
 	r.version = max(r.version, m.since)
 	return nil

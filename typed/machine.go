@@ -49,6 +49,7 @@ type machine struct {
 
 	pressure keyPressure
 	comparer comparer
+	meter    callMeter
 	inspections
 	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
 
@@ -94,7 +95,7 @@ func (m *machine) ApplyBatch(b *fsm.Batch) error {
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.torn = true
+	m.torn, m.meter.commandBegun = true, m.meter.now()
 	changed := false
 	m.app.state.setReadOnly(m.state, false)
 	for i := range b.Entries {
@@ -142,7 +143,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	now := e.Time.UnixMilli()
 	m.keys.advance(&c, now)
 	if !c.keyed {
-		return m.run(e, &c)
+		return m.runCounted(e, &c)
 	}
 	record := keyRecord{c.key, c.fingerprint(), now}
 	if reply = m.keys.answer(&c, record); reply != nil {
@@ -154,7 +155,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 		}
 		return reply, nil
 	}
-	if reply, err = m.run(e, &c); err == nil && reply[0] != replyPanicked {
+	if reply, err = m.runCounted(e, &c); err == nil && reply[0] != replyPanicked {
 		m.keys.add(&c, record, string(reply))
 	}
 	return reply, err
@@ -244,7 +245,7 @@ func (m *machine) query(q *method, arg []byte) (reply []byte, err error) {
 		if m.onQuery != nil {
 			m.onQuery(q.name, arg)
 		}
-		reply, err = q.run(s, e, arg, m.localTimes)
+		reply, err = m.runQuery(q, s, e, arg)
 	})
 	return reply, cmp.Or(torn, err)
 }

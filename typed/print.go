@@ -97,6 +97,8 @@ func (m *machine) PrintReply(value any) (bridge.Outcome, string) {
 	case reply[0] == replyRefusal:
 		r := fields{rest: reply[1:]}
 		return bridge.Refused, string(r.bytes())
+	case reply[0] == replyPanicked:
+		return bridge.Rejected, "it has panicked on trial: " + string(reply[1:])
 	case reply[0] == replyExpired:
 		return bridge.Rejected, "its key has expired"
 	case reply[0] == replyNeedsExpiry:

@@ -189,7 +189,7 @@ func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 }
 
 func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
-	if m.member == nil {
+	if m.meter.countTrialPanic(command); m.member == nil {
 		return
 	}
 	if unlogged, ok := command.panics.admit(time.Now()); ok {

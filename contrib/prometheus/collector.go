@@ -54,6 +54,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	// The label is not called "cluster", because many installations add that label to every target.
 	own := prometheus.Labels{"raft_cluster": cluster, "group": string(group), "peer": string(id)}
 	d := &descs{own, map[string]*prometheus.Desc{}}
+	d.describeCalls()
 	describe := d.add
 	for i := range values {
 		describe(values[i].name, values[i].help)
@@ -195,8 +196,9 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	c.collectHealth(out)
 }
 
-// collectWork sends the duration histograms, the counts of failed commands, and the free space of the log.
+// collectWork sends the duration histograms, the counts of calls and of failed commands, and the free space of the log.
 func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
+	d.collectCalls(out, m)
 	for i := range durations {
 		h := durations[i].histogram(m)
 		buckets := make(map[float64]uint64, len(h.Buckets))

@@ -1,0 +1,66 @@
+package bridge
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// Counting is a state machine of package typed, which counts the calls of its commands and queries.
+type Counting interface {
+	// CountIn is called before the member starts.
+	CountIn(*Calls)
+}
+
+// Method names a command or a query.
+type Method struct {
+	Name    string
+	IsQuery bool
+}
+
+// CallCounters are the counters of one command or query.
+type CallCounters struct {
+	Calls, Refusals, Panics atomic.Uint64
+	Nanoseconds             atomic.Int64
+
+	_ [32]byte // fills a cache line, because different goroutines count commands and queries
+}
+
+// Calls holds the counters of a standalone member, or of all members of a Host. Members with the same methods share
+// their counters, so a group adds no memory, and a group that leaves takes no counts with it. The zero value is empty.
+type Calls struct {
+	mu     sync.Mutex
+	tables map[string]callTable // by the text of their methods
+}
+
+type callTable struct {
+	methods  []Method
+	counters []CallCounters
+}
+
+// CountersOf returns the counters of the methods, in the same order.
+func (c *Calls) CountersOf(methods []Method) []CallCounters {
+	key := fmt.Sprintf("%#v", methods)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tables == nil {
+		c.tables = map[string]callTable{}
+	}
+	if _, known := c.tables[key]; !known {
+		c.tables[key] = callTable{methods, make([]CallCounters, len(methods))}
+	}
+	return c.tables[key].counters
+}
+
+// Each calls visit for all counters. A method recurs if several applications have it. Its name is made valid UTF-8,
+// as a label must be.
+func (c *Calls) Each(visit func(Method, *CallCounters)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.tables {
+		for i, m := range t.methods {
+			visit(Method{strings.ToValidUTF8(m.Name, "\ufffd"), m.IsQuery}, &t.counters[i])
+		}
+	}
+}

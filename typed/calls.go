@@ -1,0 +1,80 @@
+package typed
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// callMeter counts the calls of a machine's commands and queries, for node.Metrics. A committed command costs it one
+// reading of the clock and two atomic additions.
+type callMeter struct {
+	// counters has an element for each method.number. It is nil unless a member runs the machine.
+	counters []bridge.CallCounters
+	// epoch makes a reading cheap: unlike time.Now, time.Since reads only the monotonic clock.
+	epoch time.Time
+	// commandBegun is when the batch began, or its previous command ended. Only the applier's goroutine uses it.
+	commandBegun time.Duration
+}
+
+// CountIn implements bridge.Counting.
+func (m *machine) CountIn(all *bridge.Calls) {
+	methods := make([]bridge.Method, len(m.app.commands)+len(m.app.queries))
+	for name, command := range m.app.commands {
+		methods[command.number] = bridge.Method{Name: name}
+	}
+	for name, query := range m.app.queries {
+		methods[query.number] = bridge.Method{Name: name, IsQuery: true}
+	}
+	m.meter = callMeter{counters: all.CountersOf(methods), epoch: time.Now()}
+}
+
+func (c *callMeter) now() time.Duration {
+	if c.counters == nil {
+		return 0
+	}
+	return time.Since(c.epoch)
+}
+
+// count records a call that has ended with a reply, and returns the present time. A nil reply stands for a panic.
+func (c *callMeter) count(m *method, begun time.Duration, reply []byte) (now time.Duration) {
+	if c.counters == nil || m == nil {
+		return begun
+	}
+	counters, now := &c.counters[m.number], c.now()
+	counters.Calls.Add(1)
+	counters.Nanoseconds.Add(int64(now - begun))
+	if len(reply) == 0 {
+		counters.Panics.Add(1)
+	} else if reply[0] == replyRefusal {
+		counters.Refusals.Add(1)
+	}
+	return now
+}
+
+func (c *callMeter) countTrialPanic(m *method) {
+	if c.counters != nil {
+		c.counters[m.number].Panics.Add(1)
+	}
+}
+
+// runCounted is [machine.run], and counts the command.
+func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
+	reply, err := m.run(e, c)
+	if err == nil && reply[0] != replyPanicked { // the trial has counted that
+		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
+	}
+	return reply, err
+}
+
+// runQuery calls the method of a query, and counts the call. The caller holds the state.
+func (m *machine) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
+	begun := m.meter.now()
+	defer func() {
+		if err == nil { // otherwise the argument could not be decoded, and the method has not run
+			m.meter.count(q, begun, reply)
+		}
+	}()
+	return q.run(state, e, arg, m.localTimes)
+}
