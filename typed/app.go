@@ -12,7 +12,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // App is an application with the state S: its commands and queries. It holds no state itself, so
@@ -49,20 +48,16 @@ type method struct {
 	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
 	// error is that of the decoding. For localTimes, see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
-	// checkForeign is [coder.checkForeign] for the argument.
-	checkForeign func(o *pack.Outline, name, arg []byte) error
-	// anyArg and anyResult decode values for the messages of tests.
-	anyArg, anyResult func([]byte) any
+	// args and results encode the argument and the result.
+	args, results coder
 
-	argType, resultType reflect.Type
-	arg                 *pack.Type
-	shape               []byte // of a query, see shapeOf
-	replaces            []predecessor
-	fallback            *fallback // set by [Fallback], or nil
-	panics              panicLog
-	alarm               bool // it is the command of an [Alarm]
-	timed               bool // it is a [TimedQuery]
-	feed                int  // it polls registry.feeds[feed-1]; 0: none
+	shape    []byte // of a query, see shapeOf
+	replaces []predecessor
+	fallback *fallback // set by [Fallback], or nil
+	panics   panicLog
+	alarm    bool // it is the command of an [Alarm]
+	timed    bool // it is a [TimedQuery]
+	feed     int  // it polls registry.feeds[feed-1]; 0: none
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -176,44 +171,46 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 	return nil
 }
 
-// newMethod registers f, and returns it with the codecs of its argument and its result.
-func newMethod[S, A, R any](
-	app *App[S], kind usage, name string, f func(*S, raft.Entry, A) (R, error), opts []Option,
-) (*method, coder[A], coder[R]) {
-	check := func(what string, err error) {
-		if err != nil {
-			panic(fmt.Sprintf("typed.%s %q: %s%v", kind, name, what, err))
-		}
-	}
-	args, err := newCoder[A](app.codec, false)
-	check("in the argument, ", err)
-	results, err := newCoder[R](app.codec, false)
-	check("in the result, ", err)
-	m := &method{name: name, anyArg: args.decodeAny, anyResult: results.decodeAny}
-	m.argType, m.resultType = reflect.TypeFor[A](), reflect.TypeFor[R]()
-	if m.arg = args.packed; kind == forQuery {
-		m.shape = shapeOf(results.packed, m.resultType)
-	} else {
-		results.packed.WriteZeros()
-	}
-	m.checkForeign = args.checkForeign
+// newMethod registers f.
+func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raft.Entry, A) (R, error), opts []Option) *method {
+	m := &method{name: name}
 	m.run = func(state any, e raft.Entry, encoded []byte, localTimes bool) ([]byte, error) {
 		var call struct { // one allocation
 			arg    A
 			result R
 		}
-		err := args.decode(encoded, &call.arg)
+		err := m.args.decode(encoded, &call.arg)
 		if err != nil {
 			return nil, err
 		}
 		if localTimes {
-			args.packed.SetLocalTimes(&call.arg, true)
+			m.args.packed.SetLocalTimes(&call.arg, true)
 		}
 		if call.result, err = f(state.(*S), e, call.arg); err != nil {
 			return m.refusalReply(err), nil
 		}
-		return resultReply(results, &call.result), nil
+		return resultReply(m.results, &call.result), nil
 	}
-	check("", app.register(kind, m, opts))
-	return m, args, results
+	app.addMethod(kind, m, reflect.TypeFor[A](), reflect.TypeFor[R](), opts)
+	return m
+}
+
+// addMethod gives a method its coders, and registers it. It panics if that is not possible.
+func (r *registry) addMethod(kind usage, m *method, arg, result reflect.Type, opts []Option) {
+	check := func(what string, err error) {
+		if err != nil {
+			panic(fmt.Sprintf("typed.%s %q: %s%v", kind, m.name, what, err))
+		}
+	}
+	var err error
+	m.args, err = newCoder(arg, r.codec)
+	check("in the argument, ", err)
+	m.results, err = newCoder(result, r.codec)
+	check("in the result, ", err)
+	if kind == forQuery {
+		m.shape = shapeOf(m.results.packed, result)
+	} else {
+		m.results.packed.WriteZeros()
+	}
+	check("", r.register(kind, m, opts))
 }

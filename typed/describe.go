@@ -28,7 +28,7 @@ func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	if c.keyed {
 		key = c.key[:]
 	}
-	return command.name, command.anyArg(c.arg), key
+	return command.name, command.args.decodeAny(c.arg), key
 }
 
 // TypedWithoutKey returns a command without its key, or nil if it has none.
@@ -56,7 +56,7 @@ func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f 
 
 // TypedQueryArgument decodes what that function has got.
 func (m *machine) TypedQueryArgument(name string, arg []byte) any {
-	return m.app.queries[name].anyArg(arg)
+	return m.app.queries[name].args.decodeAny(arg)
 }
 
 // TypedAnswer runs a query, and returns its result or its error.
@@ -70,9 +70,9 @@ func (m *machine) TypedAnswer(name string, arg []byte) any {
 
 func (m *method) anyReply(op operation, reply []byte) any {
 	if reply[0] == replyResult {
-		return m.anyResult(reply[1:])
+		return m.results.decodeAny(reply[1:])
 	}
-	_, err := decodeReply(op, m, coder[struct{}]{}, reply)
+	err := decodeReply(op, m, m.results, reply, nil)
 	return errors.New(err.Error())
 }
 

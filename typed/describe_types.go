@@ -33,8 +33,8 @@ func (m *machine) TypedSchema() map[string]string {
 		for name, method := range methods {
 			path := kind + " " + quoteUnlessPlain(name)
 			l.values[path] = fmt.Sprint("since ", method.since)
-			l.addType(path+" argument", method.argType)
-			l.addType(path+" result", method.resultType)
+			l.addType(path+" argument", method.args.goType)
+			l.addType(path+" result", method.results.goType)
 			for text := range method.errors {
 				l.values["error "+strconv.Quote(text)] = "declared"
 			}

@@ -30,50 +30,46 @@ func Fallback[A, R, OldA, OldR any](
 		if old == nil || argument == nil || result == nil || o.fallback != nil {
 			return errors.New("it needs one command and two functions, and may be given once")
 		}
-		args, err := newCoder[A](old.method.app.codec, false)
+		args, err := newCoder(reflect.TypeFor[A](), old.method.app.codec)
 		if err != nil {
 			return err
 		}
-		results, err := newCoder[R](old.method.app.codec, false)
+		results, err := newCoder(reflect.TypeFor[R](), old.method.app.codec)
 		if err != nil {
 			return err
 		}
 		o.replaces = append(o.replaces, predecessor{
-			method: old.method, from: reflect.TypeFor[A](), convert: recode(args, old.args, argument),
-			convertResult: recode(old.results, results, func(r OldR) (R, bool) { return result(r), true }),
+			method: old.method, from: args.goType, convert: recode(args, old.method.args, argument),
+			convertResult: recode(old.method.results, results, func(r OldR) (R, bool) { return result(r), true }),
 		})
-		var send sendOld[A, R] = func(ctx context.Context, to Target, arg A, o DoOption, refusal error) (R, error) {
-			oldArg, ok := argument(arg)
+		send := func(ctx context.Context, to Target, arg any, o DoOption, converted any) (sent bool, err error) {
+			oldArg, ok := argument(*arg.(*A))
 			if !ok {
-				return *new(R), refusal
+				return false, nil
 			}
-			oldResult, err := old.doOrFallBack(ctx, to, oldArg, o)
-			if err != nil {
-				return *new(R), err
+			var oldResult OldR
+			if err = old.method.doOrFallBack(ctx, to, &oldArg, o, &oldResult); err == nil {
+				*converted.(*R) = result(oldResult)
 			}
-			return result(oldResult), nil
+			return true, err
 		}
-		o.fallback = &fallback{reflect.TypeFor[A](), reflect.TypeFor[R](), send}
+		o.fallback = &fallback{args.goType, results.goType, send}
 		return nil
 	}}
 }
 
-// sendOld sends the old command for a call of the new one. It returns the refusal of the new command if the old one
-// can't serve the call.
-type sendOld[A, R any] func(ctx context.Context, to Target, arg A, o DoOption, refusal error) (R, error)
-
 // fallback is what [Fallback] was given.
 type fallback struct {
 	argType, resultType reflect.Type
-	// send is a [sendOld] for those two types. An [Option] has no type parameters, so it can't name them.
-	send any
+	// send sends the old command for a call of the new one, unless the old command can't serve that call.
+	send func(ctx context.Context, to Target, arg any, o DoOption, result any) (sent bool, err error)
 }
 
 // setFallback gives a command its fallback, which may be nil.
 func (m *method) setFallback(f *fallback) error {
-	if f != nil && (f.argType != m.argType || f.resultType != m.resultType) {
+	if f != nil && (f.argType != m.args.goType || f.resultType != m.results.goType) {
 		return fmt.Errorf("the functions of Fallback take a %v and return a %v, but the command takes a %v and returns a %v",
-			f.argType, f.resultType, m.argType, m.resultType)
+			f.argType, f.resultType, m.args.goType, m.results.goType)
 	}
 	if f != nil && m.since == 0 {
 		return errors.New("a command with a Fallback needs the option Since")
@@ -83,19 +79,22 @@ func (m *method) setFallback(f *fallback) error {
 }
 
 // doOrFallBack sends the command, or its fallback if the group can't take the command yet.
-func (c *CommandOf[A, R]) doOrFallBack(ctx context.Context, to Target, arg A, o DoOption) (R, error) {
-	result, err := c.do(ctx, to, arg, o)
-	if c.method.fallback == nil || !isTooEarly(err) {
-		return result, err
+func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOption, result any) error {
+	err := m.do(ctx, to, arg, o, result)
+	if m.fallback == nil || !isTooEarly(err) {
+		return err
 	}
 	// A later release may be refused for another reason, such as a new field of the argument, which the fallback would
 	// drop. An empty command with the same version tells the two apart, and is not appended while the version is too low.
-	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(c.method.since)); probe == nil {
-		return c.do(ctx, to, arg, o) // the version may have risen just now
+	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
+		return m.do(ctx, to, arg, o, result) // the version may have risen just now
 	} else if !isTooEarly(probe) {
-		return result, err
+		return err
 	}
-	return c.method.fallback.send.(sendOld[A, R])(ctx, to, arg, o, err)
+	if sent, oldErr := m.fallback.send(ctx, to, arg, o, result); sent {
+		return oldErr
+	}
+	return err
 }
 
 // isTooEarly reports whether a command was refused because some member is not upgraded yet.

@@ -53,7 +53,7 @@ type feed struct {
 	eventType  reflect.Type
 	values     *pack.Type
 	log        func(state any) *eventLog
-	answers    coder[pollAnswer]
+	answers    coder
 	receipt    *CommandOf[receipt, struct{}]
 	deliveries []destination
 }
@@ -94,8 +94,8 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
-	f.answers, _ = newCoder[pollAnswer](nil, false) // the type is our own
-	_ = app.add(func() {                            // Query has checked that it is not too late
+	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil) // the type is our own
+	_ = app.add(func() {                                        // Query has checked that it is not too late
 		query.method.feed = len(app.feeds) + 1
 		app.feeds = append(app.feeds, f)
 	})
@@ -153,7 +153,7 @@ func (f *FeedOf[T]) askForWholeCommands(ctx context.Context, to Target, p poll) 
 func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, error) {
 	var reply []byte
 	if routed := routerOf(to); routed != nil {
-		call, err := f.poll.routed(routed, p, nil)
+		call, err := f.poll.method.routed(routed, p, nil)
 		if call.Poll = true; err == nil {
 			reply, err = routed.Query(ctx, call)
 		}
@@ -161,7 +161,7 @@ func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, er
 			return pollAnswer{}, err
 		}
 	} else {
-		r, err := f.poll.reader(to, p)
+		r, err := f.poll.method.reader(to, p)
 		if err == nil {
 			reply, err = r.machine.Poll(ctx, r.query.name, r.arg)
 		}
@@ -169,7 +169,9 @@ func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, er
 			return pollAnswer{}, err
 		}
 	}
-	return decodeReply(querying, f.poll.method, f.answers, reply)
+	var answer pollAnswer
+	err := decodeReply(querying, f.poll.method, f.answers, reply, &answer)
+	return answer, err
 }
 
 // decode fails for an event with a field that T lacks, because the rest of it could mean something else.

@@ -81,7 +81,7 @@ func newAnswer(events []Event[[]byte], end position, history string) pollAnswer 
 func (a *actor) Poll(ctx context.Context, name string, arg []byte) ([]byte, error) {
 	q := a.app.queries[name]
 	var p poll
-	if q == nil || q.feed == 0 || q.arg.Decode(arg, &p) != nil {
+	if q == nil || q.feed == 0 || q.args.packed.Decode(arg, &p) != nil {
 		return nil, fmt.Errorf("%w: the program of the replica that was asked has no feed %.255q",
 			raft.ErrVersion, name)
 	}

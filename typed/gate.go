@@ -48,7 +48,7 @@ func (r *registry) newSchema() *schema {
 	types = append(append(types, state), controlTypes...)
 	for _, name := range slices.Sorted(maps.Keys(r.commands)) {
 		c := r.commands[name]
-		types = append(types, pack.Named{Name: name, Type: c.arg, GoType: c.argType})
+		types = append(types, pack.Named{Name: name, Type: c.args.packed, GoType: c.args.goType})
 	}
 	if r.atomic {
 		types = append(types, pack.Named{Name: atomicMark})
@@ -144,9 +144,9 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 		err = s.outline.Check(c.name, c.arg)
 	case own == nil || r.codec == nil: // this member's own schema has refused it
 	case s == r.schemas.own:
-		err = own.checkForeign(nil, c.name, c.arg)
+		err = own.args.checkForeign(nil, c.name, c.arg)
 	default:
-		err = own.checkForeign(s.outline, c.name, c.arg)
+		err = own.args.checkForeign(s.outline, c.name, c.arg)
 	}
 	if err != nil {
 		return fmt.Errorf("the argument of %q: %w", c.name, err)

@@ -43,7 +43,7 @@ func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	}
 	for _, alarm := range m.app.alarms {
 		if alarm.method.name == string(c.name) {
-			return resultReply(alarm.results, &struct{}{}), true
+			return resultReply(alarm.method.results, &struct{}{}), true
 		}
 	}
 	return nil, false

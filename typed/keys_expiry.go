@@ -33,25 +33,25 @@ func (m *machine) admitsExpiry() bool {
 	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
 }
 
-// attemptExpiring is [CommandOf.attempt] for a command whose key has an expiry. Cmd is that command without the expiry.
-func (c *CommandOf[A, R]) attemptExpiring(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
+// attemptExpiring is [method.attempt] for a command whose key has an expiry. Cmd is that command without the expiry.
+func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
 	e, _ := decodeEnvelope(cmd) // this package has just encoded it
-	send := func(expires int64) (R, error) {
+	send := func(expires int64) error {
 		e.expires, e.expiryOmitted = expires, expires == 0
-		return c.send(ctx, to, e.append(make([]byte, 0, len(cmd)+binary.MaxVarintLen64)), o)
+		return m.send(ctx, to, e.append(make([]byte, 0, len(cmd)+binary.MaxVarintLen64)), o, result)
 	}
 	if mayTakeExpiry(to) {
-		result, err := send(o.expires)
+		err := send(o.expires)
 		// A leader of 9e341301 refuses the command with ErrFormat.
 		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
-			return result, err
+			return err
 		}
 	}
-	result, err := send(0)
+	err := send(0)
 	if errors.Is(err, errNeedsExpiry) {
 		return send(o.expires)
 	}
-	return result, err
+	return err
 }
 
 // mayTakeExpiry reports whether a command with an expiry should be offered to a target. For a single group, that only

@@ -69,11 +69,11 @@ func (m *method) printArgument(encoded []byte) (text []byte, err error) {
 			err = fmt.Errorf("decoding the argument panics: %v", p)
 		}
 	}()
-	arg := reflect.New(m.argType).Interface()
+	arg := reflect.New(m.args.goType).Interface()
 	if own := m.app.codec; own != nil {
 		err = own.unmarshal(bytes.Clone(encoded), arg)
 	} else {
-		err = m.arg.Decode(encoded, arg)
+		err = m.args.packed.Decode(encoded, arg)
 	}
 	var b bytes.Buffer
 	if err == nil {

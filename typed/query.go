@@ -14,9 +14,9 @@ import (
 
 // QueryOf is a query with the argument A and the result R. Its methods may be called concurrently.
 type QueryOf[A, R any] struct {
-	method  *method
-	args    coder[A]
-	results coder[R]
+	_      [0]*A
+	_      [0]*R
+	method *method
 }
 
 // Query registers a method that reads the state. Use struct{} for an argument that it does not
@@ -32,8 +32,8 @@ func Query[S, A, R any](
 	app *App[S], name string, f func(*S, A) (R, error), opts ...Option,
 ) *QueryOf[A, R] {
 	call := func(s *S, _ raft.Entry, arg A) (R, error) { return f(s, arg) }
-	m, args, results := newMethod(app, forQuery, name, call, opts)
-	return &QueryOf[A, R]{m, args, results}
+	m := newMethod(app, forQuery, name, call, opts)
+	return &QueryOf[A, R]{method: m}
 }
 
 // TimedQuery is [Query] for a method that needs the time of the group, for instance to say how long
@@ -43,9 +43,9 @@ func TimedQuery[S, A, R any](
 	app *App[S], name string, f func(s *S, now time.Time, arg A) (R, error), opts ...Option,
 ) *QueryOf[A, R] {
 	call := func(s *S, e raft.Entry, arg A) (R, error) { return f(s, e.Time, arg) }
-	m, args, results := newMethod(app, forQuery, name, call, opts)
+	m := newMethod(app, forQuery, name, call, opts)
 	m.timed = true
-	return &QueryOf[A, R]{m, args, results}
+	return &QueryOf[A, R]{method: m}
 }
 
 // Do returns the result of the query. It may be called on any member. By default it is
@@ -55,22 +55,20 @@ func TimedQuery[S, A, R any](
 func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) (R, error) {
-	if routed := routerOf(to); routed != nil {
-		call, err := q.routed(routed, &arg, opts)
-		if err != nil {
-			return *new(R), err
-		}
-		return q.ask(ctx, routed, &call, false)
+	reply, err := q.method.doQuery(ctx, to, &arg, opts)
+	return q.decode(reply, err)
+}
+
+// decode returns the result in a reply, unless err says that there is no reply.
+func (q *QueryOf[A, R]) decode(reply []byte, err error) (R, error) {
+	var result R
+	if err == nil {
+		err = decodeReply(querying, q.method, q.method.results, reply, &result)
 	}
-	r, err := q.reader(to, &arg)
 	if err != nil {
 		return *new(R), err
 	}
-	reply, err := r.read(ctx, opts)
-	if err != nil {
-		return *new(R), err
-	}
-	return decodeReply(querying, q.method, q.results, reply)
+	return result, nil
 }
 
 // Watch yields what Do returns, and then each result that differs from the one before:
@@ -87,28 +85,50 @@ func (q *QueryOf[A, R]) Watch(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
-		if routed := routerOf(to); routed != nil {
-			q.watchRouted(ctx, routed, &arg, opts, yield)
-			return
-		}
-		r, err := q.reader(to, &arg)
-		var last, reply []byte
-		for opts := opts; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
-			changed := r.machine.NextChange()
-			if reply, err = r.read(ctx, opts); err != nil {
-				break
-			}
-			if !bytes.Equal(reply, last) {
-				last = reply
-				result, err := decodeReply(querying, q.method, q.results, reply)
-				if !yield(result, err) || err != nil && !errors.Is(err, ErrRefused) {
-					return
-				}
-			}
-			err = r.awaitChange(ctx, changed)
-		}
-		yield(*new(R), err)
+		q.method.watch(ctx, to, &arg, opts, func(reply []byte, err error) bool {
+			result, err := q.decode(reply, err)
+			return yield(result, err) && (err == nil || errors.Is(err, ErrRefused))
+		})
 	}
+}
+
+// doQuery returns the reply for [QueryOf.Do]. Arg points to the argument.
+func (m *method) doQuery(ctx context.Context, to Target, arg any, opts []node.ReadOption) ([]byte, error) {
+	if routed := routerOf(to); routed != nil {
+		call, err := m.routed(routed, arg, opts)
+		if err != nil {
+			return nil, err
+		}
+		return routed.Query(ctx, call)
+	}
+	r, err := m.reader(to, arg)
+	if err != nil {
+		return nil, err
+	}
+	return r.read(ctx, opts)
+}
+
+// watch yields the replies for [QueryOf.Watch], until yield returns false or has been given an error.
+func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.ReadOption, yield func([]byte, error) bool) {
+	if routed := routerOf(to); routed != nil {
+		m.watchRouted(ctx, routed, arg, opts, yield)
+		return
+	}
+	r, err := m.reader(to, arg)
+	var last, reply []byte
+	for ; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
+		changed := r.machine.NextChange()
+		if reply, err = r.read(ctx, opts); err != nil {
+			break
+		}
+		if !bytes.Equal(reply, last) {
+			if last = reply; !yield(reply, nil) {
+				return
+			}
+		}
+		err = r.awaitChange(ctx, changed)
+	}
+	yield(nil, err)
 }
 
 // reader runs one query on one member. Like a command, it gets and returns bytes.
@@ -119,18 +139,18 @@ type reader struct {
 	arg     []byte
 }
 
-func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
+func (m *method) reader(to Target, arg any) (r reader, err error) {
 	n, ok := to.(*node.Node)
 	if !ok && to != nil {
-		return r, querying.fail(q.method, raft.NotAppended,
+		return r, querying.fail(m, raft.NotAppended,
 			"%w: a query needs a *node.Node or a *cluster.Group, not a %T", errors.ErrUnsupported, to)
 	}
-	r = reader{node: n, query: q.method}
-	if r.machine, err = q.method.machineOf(n); err != nil {
-		return r, querying.fail(q.method, raft.NotAppended, "%w", err)
+	r = reader{node: n, query: m}
+	if r.machine, err = m.machineOf(n); err != nil {
+		return r, querying.fail(m, raft.NotAppended, "%w", err)
 	}
-	if r.arg, err = q.args.appendWhole(nil, arg); err != nil {
-		return r, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
+	if r.arg, err = m.args.appendWhole(nil, arg); err != nil {
+		return r, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return r, nil
 }

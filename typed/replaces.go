@@ -24,8 +24,8 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 		if old == nil || argument == nil {
 			return errors.New("the command or the function is nil")
 		}
-		args, err := newCoder[A](old.method.app.codec, false)
-		convert := recode(args, old.args, func(arg A) (B, bool) { return argument(arg), true })
+		args, err := newCoder(reflect.TypeFor[A](), old.method.app.codec)
+		convert := recode(args, old.method.args, func(arg A) (B, bool) { return argument(arg), true })
 		o.replaces = append(o.replaces, predecessor{method: old.method, from: reflect.TypeFor[A](), convert: convert})
 		return err
 	}}
@@ -33,7 +33,7 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 
 // recode returns a function that decodes a value, converts it, and encodes the result. That function reports whether
 // all three steps have succeeded.
-func recode[A, B any](from coder[A], to coder[B], convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
+func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
 	return func(encoded []byte) (recoded []byte, ok bool) {
 		defer func() { _ = recover() }() // it would fail every member, for the sake of a reply
 		var value A
@@ -64,8 +64,8 @@ func (m *method) inherit(list []predecessor) error {
 		if p.app != m.app {
 			return fmt.Errorf("the command %q, which it replaces, belongs to another App", p.name)
 		}
-		if p.from != m.argType {
-			return fmt.Errorf("the function of Replaces takes a %v, and the command a %v", p.from, m.argType)
+		if p.from != m.args.goType {
+			return fmt.Errorf("the function of Replaces takes a %v, and the command a %v", p.from, m.args.goType)
 		}
 	}
 	m.replaces = list
@@ -100,7 +100,7 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 			}
 			return textReply(replyLost, "the request was applied as %q, whose result can't be converted", p.name)
 		}
-		if reply != nil && reply[0] == replyResult && p.resultType != m.resultType {
+		if reply != nil && reply[0] == replyResult && p.results.goType != m.results.goType {
 			return textReply(replyLost, "the request was applied as %q, whose result has another type",
 				p.name)
 		}
@@ -114,13 +114,13 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 // withZeros returns an argument as 8c3307c8 encoded it, see [pack.KeepZero]. So a retry that
 // crosses the upgrade is the same request.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
-	if m.app.codec != nil || m.arg.ReadsBack() {
+	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false
 	}
-	v := reflect.New(m.argType).Interface()
-	if m.arg.Decode(arg, v) != nil {
+	v := reflect.New(m.args.goType).Interface()
+	if m.args.packed.Decode(arg, v) != nil {
 		return nil, false
 	}
-	released, err := m.arg.AppendWith(nil, v, pack.KeepZero)
+	released, err := m.args.packed.AppendWith(nil, v, pack.KeepZero)
 	return released, err == nil
 }

@@ -47,7 +47,7 @@ func textReply(kind byte, format string, args ...any) []byte {
 	return fmt.Appendf([]byte{kind}, format, args...)
 }
 
-func resultReply[R any](results coder[R], result *R) []byte {
+func resultReply(results coder, result any) []byte {
 	reply, err := results.appendWhole(append(make([]byte, 0, 48), replyResult), result)
 	if err != nil {
 		return textReply(replyLost, "it can't be encoded: %v", err)
@@ -96,18 +96,17 @@ func (e finalError) Is(target error) bool {
 // memberConditions say that a member is a witness, has no room, is behind in an upgrade, or no longer runs.
 var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion, raft.ErrStopped, raft.ErrFailed}
 
-// decodeReply returns what a reply means to the caller.
-func decodeReply[R any](op operation, m *method, results coder[R], reply []byte) (R, error) {
-	var result, zero R
+// decodeReply stores the result of a reply in the value that result points to, or returns the error that the reply means.
+func decodeReply(op operation, m *method, results coder, reply []byte, result any) error {
 	if len(reply) == 0 {
-		return zero, op.fail(m, raft.Unknown, "the state machine is not one of package typed")
+		return op.fail(m, raft.Unknown, "the state machine is not one of package typed")
 	}
 	switch kind, rest := reply[0], reply[1:]; kind {
 	case replyResult:
-		if err := results.decodeResult(rest, &result); err != nil {
-			return zero, op.fail(m, op.done, "%w: the result can't be decoded: %w", raft.ErrFormat, err)
+		if err := results.decodeResult(rest, result); err != nil {
+			return op.fail(m, op.done, "%w: the result can't be decoded: %w", raft.ErrFormat, err)
 		}
-		return result, nil
+		return nil
 	case replyRefusal:
 		r := fields{rest: rest}
 		refused := &refusal{op: op, text: string(r.bytes())}
@@ -116,27 +115,27 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 				refused.sentinels = append(refused.sentinels, sentinel)
 			}
 		}
-		return zero, refused
+		return refused
 	case replyLost:
-		return zero, op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
+		return op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
 	case replyReused:
-		return zero, reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
+		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
 	case replyFull:
 		_, text, _ := strings.Cut(string(rest), beforeWait)
 		wait, _ := time.ParseDuration(text) // an earlier release does not say
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
-		return zero, op.fail(m, raft.NotAppended, "%w: %s", full, rest)
+		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case replyExpired:
 		r := fields{rest: rest}
-		return zero, op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.number())).UTC()})
+		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.number())).UTC()})
 	case replyNeedsExpiry:
-		return zero, op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
+		return op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
 	case replyPanicked:
-		return zero, op.fail(m, raft.NotAppended, "%w", bridge.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
+		return op.fail(m, raft.NotAppended, "%w", bridge.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
 	case replyEarly:
-		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
+		return op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}
-	return zero, op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
+	return op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
 }
 
 // reusedError leaves out of a [raft.Error] that it is "safe to retry". With the same key that is

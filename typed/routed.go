@@ -40,47 +40,33 @@ func unansweredByGroup(err error) bool {
 }
 
 // routed returns the first call of the query.
-func (q *QueryOf[A, R]) routed(r router, arg *A, opts []node.ReadOption) (routedQuery, error) {
-	call := routedQuery{Name: q.method.name, Options: opts, Shape: q.method.shape}
-	err := q.method.checkRouter(r)
+func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery, error) {
+	call := routedQuery{Name: m.name, Options: opts, Shape: m.shape}
+	err := m.checkRouter(r)
 	if err != nil {
-		return call, querying.fail(q.method, raft.NotAppended, "%w", err)
+		return call, querying.fail(m, raft.NotAppended, "%w", err)
 	}
-	if call.Arg, err = q.args.appendWhole(nil, arg); err != nil {
-		return call, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
+	if call.Arg, err = m.args.appendWhole(nil, arg); err != nil {
+		return call, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return call, nil
 }
 
-// ask returns the result of a call, and makes that the call for the next result of a watch.
-func (q *QueryOf[A, R]) ask(ctx context.Context, r router, call *routedQuery, watch bool) (
-	R, error) {
-	reply, err := r.Query(ctx, *call)
-	if err != nil {
-		return *new(R), err
-	}
-	if watch {
+// watchRouted is [method.watch] for a group of package cluster.
+func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node.ReadOption, yield func([]byte, error) bool) {
+	call, err := m.routed(r, arg, opts)
+	for err == nil {
+		var reply []byte
+		if reply, err = r.Query(ctx, call); err != nil {
+			break
+		}
 		// A linearizable read never goes back behind this one, whichever replica serves it.
 		sum := sha256.Sum256(reply)
-		call.Options, call.Unless = nil, sum[:]
-	}
-	return decodeReply(querying, q.method, q.results, reply)
-}
-
-func (q *QueryOf[A, R]) watchRouted(
-	ctx context.Context, r router, arg *A, opts []node.ReadOption, yield func(R, error) bool,
-) {
-	call, err := q.routed(r, arg, opts)
-	if err != nil {
-		yield(*new(R), err)
-		return
-	}
-	for {
-		result, err := q.ask(ctx, r, &call, true)
-		if !yield(result, err) || err != nil && !errors.Is(err, ErrRefused) {
+		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return
 		}
 	}
+	yield(nil, err)
 }
 
 // Check implements bridge.Machine. In the log, such a command would stop every member.

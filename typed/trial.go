@@ -217,7 +217,7 @@ func (m *method) argumentText(arg []byte) (text string) {
 			text = shorten(fmt.Sprintf("0x%x", arg))
 		}
 	}()
-	value := m.anyArg(arg)
+	value := m.args.decodeAny(arg)
 	if b, err := json.Marshal(value); err == nil {
 		return shorten(string(b))
 	}

@@ -24,7 +24,7 @@ var mayPanic = allowance{
 
 	"service/reply.go:Error":            "a mistake in the program, found when it starts",
 	"typed/app.go:New":                  "a mistake in the program, found when it starts",
-	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
+	"typed/app.go:registry.addMethod":   "a mistake in the program, found when it starts",
 	"typed/background.go:Background":    "a mistake in the program, found when it starts",
 	"typed/feed.go:Feed":                "a mistake in the program, found when it starts",
 	"typed/feed.go:FeedOf.Deliver":      "a mistake in the program, found when it starts",
@@ -35,7 +35,7 @@ var mayPanic = allowance{
 
 	"typed/internal/pack/table.go:Table.checkWrite": "a query's mistake, which reaches its caller",
 	"rafttest/text.go:textWriter.value":             "passes on what is no fault of memory",
-	"typed/command.go:CommandOf.Encode":             "it says so; Do returns the error",
+	"typed/command_send.go:method.mustEncode":       "it says so; Do returns the error",
 	"typed/rollback_copy.go:copier.detach":          "it counts as a panic of the command, which a trial finds",
 	"typed/rollback_copy.go:remarshal":              "it counts as a panic of the command, which a trial finds",
 	"typed/machine.go:machine.Apply":                "Apply can't say otherwise that it did nothing",

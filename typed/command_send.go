@@ -1,0 +1,196 @@
+package typed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file does the work of the methods of [CommandOf]. Each arg and result is a pointer to a value of the command's
+// type. After an error the result may be partly decoded.
+
+// doCommand is [CommandOf.Do].
+func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
+	err := m.doOrFallBack(ctx, to, arg, o, result)
+	if o.key != "" {
+		return failureWithKey(err)
+	}
+	return err
+}
+
+func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result any) error {
+	cmd, err := m.encode(arg, o.key)
+	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
+		_, err = m.machineOf(n)
+	} else if r := routerOf(to); err == nil && r != nil {
+		// The leader's process may run a release that can't decode the flag. If it can, its trial sets the flag again.
+		cmd[flagsOffset] &^= flagAtomic
+		err = m.checkRouter(r)
+	}
+	if err != nil {
+		return applying.fail(m, raft.NotAppended, "%w", err)
+	}
+	if o.key != "" {
+		return m.doOnce(ctx, to, cmd, o, result)
+	}
+	if bridge.IsRetry(ctx) {
+		return applying.fail(m, raft.Unknown, "%w", bridge.ErrKeyIgnored)
+	}
+	return m.attempt(ctx, to, cmd, o, result)
+}
+
+func (m *method) attempt(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+	if o.expires != 0 {
+		return m.attemptExpiring(ctx, to, cmd, o, result)
+	}
+	return m.send(ctx, to, cmd, o, result)
+}
+
+// send proposes the encoded command once.
+func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+	var gate []node.ApplyOption
+	if m.since > 0 {
+		gate = append(gate, node.NeedsVersion(m.since))
+	}
+	if o.term != 0 {
+		gate = append(gate, node.ExpectTerm(o.term))
+	}
+	r, err := to.Apply(ctx, cmd, gate...)
+	if err != nil {
+		return err
+	}
+	if o.index != nil {
+		*o.index = r.Index
+	}
+	return m.decodeValue(r.Value, result)
+}
+
+// doOnce repeats a command that has a key until the group has answered it.
+func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+	begun, unanswered := time.Now(), unanswered
+	if routerOf(to) != nil {
+		unanswered = unansweredByGroup
+	}
+	err := m.attempt(ctx, to, cmd, o, result)
+	if !unanswered(err) {
+		return err
+	}
+	// A retry that came after the key has expired would be applied again.
+	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.keepFor()/2))
+	defer cancel()
+	earlier := raft.OutcomeOf(err)
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		select {
+		case <-time.After(pause):
+			err = m.attempt(ctx, to, cmd, o, result)
+		case <-ctx.Done():
+			return withOutcome(err, earlier, ctx.Err())
+		}
+		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrKeyReused) {
+			return err
+		}
+		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
+			earlier = last
+		}
+		// A member that is busy may soon have room. A full table of keys is an answer.
+		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
+			return withOutcome(err, earlier, nil)
+		}
+	}
+}
+
+// unanswered reports whether the command may have been applied, and another attempt on the same
+// member can tell.
+func unanswered(err error) bool {
+	if err == nil || errors.Is(err, ErrRefused) || errors.As(err, new(finalError)) {
+		return false
+	}
+	for _, end := range []error{raft.ErrStopped, raft.ErrFailed, raft.ErrRemoved} {
+		if errors.Is(err, end) {
+			return false
+		}
+	}
+	return !raft.IsTimeout(err) &&
+		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
+}
+
+// withOutcome returns the error of the last attempt with the outcome of all, and why they ended.
+func withOutcome(err error, earlier raft.Outcome, ended error) error {
+	all := raft.Error{Op: applying.name, Err: err}
+	if last := (*raft.Error)(nil); errors.As(err, &last) {
+		all = *last
+	}
+	if earlier != raft.NotAppended {
+		all.Outcome = earlier
+	}
+	if ended != nil {
+		all.Err = fmt.Errorf("%w: %w", all.Err, ended)
+	}
+	return &all
+}
+
+// machineOf returns the state machine of a member, if that is one of the method's application.
+func (m *method) machineOf(n *node.Node) (local, error) {
+	if n == nil {
+		return nil, fmt.Errorf("%w: the member is nil", raft.ErrStopped)
+	}
+	if l := localOf(n.StateMachine()); l != nil && l.registry() == m.app {
+		return l, nil
+	}
+	if n.StateMachine() == nil {
+		return nil, fmt.Errorf("%w: this member is a witness, which has no state; call a full member",
+			raft.ErrNotLeader)
+	}
+	return nil, fmt.Errorf("the member's state machine, a %T, is not from NewMachine of this App",
+		n.StateMachine())
+}
+
+func (m *method) encode(arg any, key string) (cmd []byte, err error) {
+	app := m.app
+	e := envelope{ownCodec: app.codec != nil, atomic: app.atomic, since: uint64(m.since),
+		name: []byte(m.name), limits: app.limits}
+	if key != "" {
+		e.keyed, e.key = true, hashOf([]byte(key))
+	}
+	head := e.append(make([]byte, 0, 256))
+	if cmd, err = m.args.appendWhole(head, arg); err == nil {
+		// In the log, an argument that can't be decoded would stop every member.
+		err = m.args.check(cmd[len(head):])
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", bridge.ErrArgument, err)
+	}
+	return cmd, nil
+}
+
+// mustEncode is [CommandOf.Encode].
+func (m *method) mustEncode(arg any, o DoOption) []byte {
+	cmd, err := m.encode(arg, o.key)
+	if o.term != 0 || o.index != nil {
+		err = errors.New("ExpectTerm and IndexTo are options of Do; Encode takes only Key")
+	}
+	if err != nil {
+		panic(fmt.Sprintf("typed: %q: %v", m.name, err))
+	}
+	return cmd
+}
+
+// decodeCommand is [CommandOf.Decode].
+func (m *method) decodeCommand(cmd []byte, arg any) (ok bool) {
+	e, err := decodeEnvelope(cmd)
+	return err == nil && string(e.name) == m.name && e.refusal == nil && m.args.decode(e.arg, arg) == nil
+}
+
+// decodeValue is [CommandOf.Result].
+func (m *method) decodeValue(value, result any) error {
+	if value == errEnded {
+		return applying.fail(m, raft.NotAppended, "%w", errEnded)
+	}
+	reply, _ := value.([]byte)
+	return decodeReply(applying, m, m.results, reply, result)
+}
