@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 )
 
@@ -39,11 +38,13 @@ type call struct {
 	attempts  int
 	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
 	maybeApplied bool
+	// initialDoubt is about what has happened before the first attempt. It makes no attempt a retry.
+	initialDoubt doubt
 }
 
 func newCall(t *Transport, r *http.Request) *call {
 	c := &call{t: t, request: r, header: withKeyOfRedirect(r).Header.Clone(), body: newRequestBody(r), write: isWrite(r),
-		lastStart: time.Now().Add(t.retryFor()), notBefore: make([]time.Time, len(t.members.urls))}
+		lastStart: time.Now().Add(t.retryFor()), notBefore: make([]time.Time, len(t.members.urls)), initialDoubt: initialDoubt(r)}
 	if c.header == nil {
 		c.header = http.Header{}
 	}
@@ -64,9 +65,7 @@ func isWrite(r *http.Request) bool {
 // setKey gives a write its key. The caller's own key gets no expiry, because the caller may send it again at any time.
 func (c *call) setKey() {
 	if _, own := c.header[keyHeader]; own {
-		// The service also takes an empty string in quotes for no key.
-		key := strings.TrimSpace(c.header.Get(keyHeader))
-		if c.keyed = key != "" && !strings.HasPrefix(key, `""`); !c.keyed {
+		if c.keyed = hasKey(c.header); !c.keyed {
 			c.header.Del(keyHeader) // net/http would take even an empty header as the permission to retry
 		}
 		c.maybeApplied = c.header.Get(retryHeader) != ""
@@ -108,6 +107,7 @@ func (c *call) run() (*http.Response, error) {
 	for {
 		begun := time.Now()
 		o := c.attempt(member)
+		o.afterDoubt = c.maybeApplied
 		if !o.retryable {
 			members.noteAnswer(member)
 			return c.finish(o)
@@ -169,7 +169,7 @@ func (c *call) finish(o outcome) (*http.Response, error) {
 		f := c.fail(o.err)
 		f.permanent = o.permanent
 		return nil, f
-	case c.maybeApplied && o.refusal.Changed == "no": // the caller would believe that of the whole request
+	case c.misleads(o):
 		o.discard()
 		return nil, c.fail(errors.New(o.describe()))
 	}
@@ -177,7 +177,10 @@ func (c *call) finish(o outcome) (*http.Response, error) {
 }
 
 func (c *call) fail(cause error) *failure {
-	return &failure{cause: cause, attempts: c.attempts, maybeApplied: c.maybeApplied}
+	if c.doubt() != noDoubt && errors.Is(cause, ErrNotApplied) {
+		cause = errors.New(cause.Error()) // the error of another request, for instance as the cause of the context's end
+	}
+	return &failure{cause: cause, attempts: c.attempts, doubt: c.doubt()}
 }
 
 // The pause before a request returns to a member doubles with each round over all members.

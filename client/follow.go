@@ -12,6 +12,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"reflect"
 	"time"
 )
 
@@ -50,17 +51,27 @@ const (
 // When a stream fails or falls silent, Follow continues where it was, on another member if c has a [Transport]. It
 // outlasts an outage of any length.
 //
+// The service may add fields to its values, and leave fields out. But a value does not fit T if one of its objects, at
+// any depth, both has a field that its struct lacks and lacks a field that the struct has, as after a renaming. A field
+// that T tags with omitempty or omitzero, or embeds by a pointer, may always be missing, so its renaming goes unnoticed.
+// A type with an UnmarshalJSON method is not checked.
+//
 // An error is the last element. It is [ErrCursor], the end of ctx, or a failure that a retry would meet again, such as
 // a 404 or a value that does not fit T. The event beside the error has only the Cursor from which to follow again.
 func Follow[T any](ctx context.Context, c *http.Client, url, cursor string) iter.Seq2[Event[T], error] {
 	return func(yield func(Event[T], error) bool) {
 		f := &follower{client: c, url: url, cursor: cursor}
+		renames := renameChecker{}
 		err := f.run(ctx, func(id string, data []byte) error {
 			var e struct {
 				Event[T]
 				Error string `json:"error"`
 			}
-			if err := json.Unmarshal(data, &e); err != nil {
+			err := json.Unmarshal(data, &e)
+			if err == nil {
+				err = renames.checkEvent(reflect.TypeFor[T](), data)
+			}
+			if err != nil {
 				return fmt.Errorf("the event with the cursor %q can't be decoded: %w", id, err)
 			}
 			if e.Error != "" {

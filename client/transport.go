@@ -38,6 +38,11 @@ const (
 // When it stops retrying, it returns the last response or error. A write that has failed with an error may have been
 // applied, unless that error is [ErrNotApplied]. A response has "changed": "no" only if that holds for all attempts.
 //
+// A refusal that would hide an attempt which may have been applied, such as a proxy's 429 after a 502, becomes an error.
+// So does the failure of a read to which a write was redirected. After such an attempt, the only failures that remain
+// responses are those with "changed": "maybe" or "yes", and the errors of the service's commands. Any {"error": ...}
+// counts as the latter, unless its status is 401, 403, 429, 502, 503 or 504.
+//
 // A route that ignores the key would apply a retry again. So a retry says that it is one, and a service.Server refuses
 // its typed commands that have no key. A server of release 7 or before does not, and neither does one of your own: send
 // an empty key to their routes that ignore keys.
@@ -84,7 +89,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		if r.Body != nil {
 			_ = r.Body.Close()
 		}
-		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), permanent: true}
+		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), doubt: initialDoubt(r), permanent: true}
 	}
 	if r.URL.Host != "" && t.members.find(r.URL) < 0 {
 		return t.sender().RoundTrip(withKeyOfRedirect(r))
@@ -129,24 +134,23 @@ func (t *Transport) sender() http.RoundTripper {
 
 // ErrNotApplied is in the error of a request if none of its attempts can have changed anything. After any other error,
 // a write may have been applied.
+//
+// A write with the caller's own key never gets this error, because an earlier call with that key may have been applied.
+// Neither does a request that follows the redirect of a write.
 var ErrNotApplied = errors.New("the request has changed nothing")
 
 // failure is the error of a request.
 type failure struct {
 	cause    error
 	attempts int
-	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
-	maybeApplied bool
+	doubt    doubt
 	// permanent says that the request would fail in the same way later.
 	permanent bool
 }
 
 // Error implements error.
 func (f *failure) Error() string {
-	outcome := ErrNotApplied.Error()
-	if f.maybeApplied {
-		outcome = "the write may have been applied, so read the state before you repeat it with another key"
-	}
+	outcome := cmp.Or(string(f.doubt), ErrNotApplied.Error())
 	if f.attempts > 1 {
 		return fmt.Sprintf("client: after %d attempts: %v; %s", f.attempts, f.cause, outcome)
 	}
@@ -157,7 +161,7 @@ func (f *failure) Error() string {
 func (f *failure) Unwrap() error { return f.cause }
 
 // Is is for [errors.Is].
-func (f *failure) Is(target error) bool { return target == ErrNotApplied && !f.maybeApplied }
+func (f *failure) Is(target error) bool { return target == ErrNotApplied && f.doubt == noDoubt }
 
 // Timeout is for [url.Error.Timeout], which looks no deeper.
 func (f *failure) Timeout() bool {
