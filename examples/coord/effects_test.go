@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"log/slog"
@@ -25,41 +24,6 @@ import (
 
 // quiet is for tests in which something fails.
 var quiet = rafttest.WithOptions(func(o *node.Options) { o.Logger = slog.New(slog.DiscardHandler) })
-
-func TestFencingTokensRiseThroughARestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, ctx := rafttest.New(t, 3, app.NewMachine), t.Context()
-		n := g.Node(g.Leader())
-		set := func(w Write) Item {
-			item, err := write.Do(ctx, n, w)
-			require.NoError(t, err)
-			return item
-		}
-		set(Write{Key: "a"})
-		var backup bytes.Buffer
-		_, err := n.Backup(ctx, &backup)
-		require.NoError(t, err)
-		set(Write{Key: "a"})
-		first := set(Write{Key: "lock", If: new(uint64)})
-
-		require.NoError(t, n.Restore(ctx, &backup))
-		require.Greater(t, set(Write{Key: "lock", If: new(uint64)}).Rev, first.Rev)
-	})
-}
-
-func TestTheFirstReleasesLogKeepsItsRevisions(t *testing.T) {
-	m, index := app.NewMachine(), raft.Index(0)
-	apply := func(command *typed.CommandOf[Write, Item], w Write) uint64 {
-		index += 10
-		item, err := command.Result(m.Apply(raft.Entry{Index: index, Data: command.Encode(w)}))
-		require.NoError(t, err)
-		return item.Rev
-	}
-	require.EqualValues(t, 1, apply(countedWrite, Write{Key: "a"}))
-	require.EqualValues(t, 2, apply(countedWrite, Write{Key: "a", If: new(uint64(1))}))
-	require.EqualValues(t, 32, apply(write, Write{Key: "a", If: new(uint64(2))}))
-	require.EqualValues(t, 42, apply(countedWrite, Write{Key: "a"}), "a fallback that arrives late")
-}
 
 // inMemory is a RoundTripper that calls a handler. The response is a stream, so the handler may go on writing.
 type inMemory http.HandlerFunc

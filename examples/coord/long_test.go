@@ -265,7 +265,9 @@ func (r *trial) check(events []typed.Event[Item]) {
 	t, holders, expired := r.t, map[string]uint64{}, 0
 	for i, e := range events {
 		require.Regexp(t, fmt.Sprint("^", i+1, "-"), e.Cursor, "the webhook gets each change, in order")
-		require.GreaterOrEqual(t, e.Value.Rev, events[max(i-1, 0)].Value.Rev)
+		if i > 0 {
+			require.Greater(t, e.Value.Rev, events[i-1].Value.Rev)
+		}
 		switch w, holder := r.written[e.Value.Rev], holders[e.Key]; {
 		case e.Value.Deleted:
 			expired++

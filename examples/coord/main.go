@@ -83,7 +83,7 @@ func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Tar
 			http.Error(w, "need a JSON object: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		item, err := write.Do(r.Context(), group(r), arg, service.Key(r, ""))
+		item, err := writeDuringUpgrade(r.Context(), group(r), arg, service.Key(r, ""))
 		service.Reply(w, item, err)
 	})
 	mux.HandleFunc("GET "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {

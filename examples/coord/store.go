@@ -13,6 +13,7 @@ import (
 
 // Store is the replicated state: all of it, or that of one tenant.
 type Store struct {
+	Rev     uint64 // of the last change
 	Items   typed.Map[string, Item]
 	Changes typed.Log[Item]
 
@@ -20,13 +21,13 @@ type Store struct {
 	Deadlines typed.Map[string, Lease]    // the same, in the order of their ends
 	Held      typed.Map[string, struct{}] // "ID/KEY" for each key with a lease
 
-	counter // only for the data of an earlier release
+	upgrade // only for the data of an earlier release
 }
 
 // Item is what a key holds, or a change of that.
 type Item struct {
 	Value   string `json:"value"`
-	Rev     uint64 `json:"rev"` // from the log's index, which a restore does not take back
+	Rev     uint64 `json:"rev"` // see nextRevision
 	Lease   uint64 `json:"lease,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"`
 }
@@ -72,7 +73,7 @@ var (
 
 // Write changes a key, if its conditions hold.
 func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
-	s.ByIndex = true
+	s.ByTime = true
 	return s.write(e, w)
 }
 
@@ -94,7 +95,8 @@ func (s *Store) write(e raft.Entry, w Write) (Item, error) {
 
 // change is the only way in which keys change, so watchers and the webhook see everything.
 func (s *Store) change(e raft.Entry, key string, item Item) Item {
-	item.Rev = s.revision(e)
+	s.Rev = s.revisionAfter(s.Rev, e)
+	item.Rev = s.Rev
 	if old, _ := s.Items.Get(key); old.Lease != 0 {
 		s.Held.Delete(heldBy(old.Lease) + key)
 	}
@@ -108,6 +110,14 @@ func (s *Store) change(e raft.Entry, key string, item Item) Item {
 	}
 	s.Changes.Append(e, key, item)
 	return item
+}
+
+// nextRevision returns a revision above the last, and not below the entry's time in microseconds. A counter or the log's
+// index would begin again in a group that is imported from a backup, or deleted and created again. The time does not,
+// unless the new group's clocks are behind the time of the old group's last change. Revisions stay below 2^53, and so are
+// exact in JavaScript, until the year 2255.
+func nextRevision(last uint64, e raft.Entry) uint64 {
+	return max(last+1, uint64(max(e.Time.UnixMicro(), 0)))
 }
 
 // heldBy returns the prefix of a lease's keys in Held.

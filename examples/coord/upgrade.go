@@ -1,32 +1,51 @@
 package main
 
 import (
+	"context"
+	"errors"
+
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
 
 // The first release of this program counted its revisions, so a restore took them back. This file lets its logs and
-// snapshots keep their meaning. In a new program, leave the file out, and use e.Index as the revision.
+// snapshots keep their meaning. In a new program, leave the file out, and use write.Do and nextRevision directly.
 
-// counter is the part of the [Store] that only this file uses.
-type counter struct {
-	// Rev is the last revision that was counted.
-	Rev uint64
-	// ByIndex is true from the first command on that only later releases have.
-	ByIndex bool
+// upgrade is the part of the [Store] that tells the two kinds of revisions apart.
+type upgrade struct {
+	// ByTime is true from the first command on that only later releases have.
+	ByTime bool
 }
 
 var (
 	countedWrite = typed.Command(app, "write", (*Store).write)
-	// replacesCountedWrite keeps writes working during the rolling upgrade.
-	replacesCountedWrite = typed.Fallback(countedWrite, func(w Write) (Write, bool) { return w, true }, func(i Item) Item { return i })
+	// replacesCountedWrite lets a retry find the result of a counted write.
+	replacesCountedWrite = typed.Replaces(countedWrite, func(w Write) Write { return w })
+	lastRevision         = typed.Query(app, "revision", func(s *Store, _ struct{}) (uint64, error) { return s.Rev, nil })
 )
 
-// revision returns the revision of a change.
-func (c *counter) revision(e raft.Entry) uint64 {
-	if c.ByIndex {
-		return c.Rev + uint64(e.Index) // above all that were counted
+// writeDuringUpgrade is write.Do, but sends a counted write while some member is not known to be upgraded.
+//
+// It does not use typed.Fallback, which would also begin to count in a new group of which one member has not started yet.
+// That group may replace one whose fencing tokens were higher, so its writes fail until all its members have started.
+func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed.DoOption) (Item, error) {
+	item, refusal := write.Do(ctx, to, w, key)
+	if !errors.Is(refusal, raft.ErrVersion) || raft.OutcomeOf(refusal) != raft.NotAppended {
+		return item, refusal
 	}
-	c.Rev++
-	return c.Rev
+	switch last, err := lastRevision.Do(ctx, to, struct{}{}); {
+	case last > 0 || errors.Is(err, raft.ErrVersion): // only members of the first release lack the query
+		return countedWrite.Do(ctx, to, w, key)
+	case err != nil:
+		return Item{}, err
+	}
+	return Item{}, refusal
+}
+
+// revisionAfter returns the revision of the change that follows the revision last.
+func (u *upgrade) revisionAfter(last uint64, e raft.Entry) uint64 {
+	if u.ByTime {
+		return nextRevision(last, e)
+	}
+	return last + 1
 }
