@@ -43,6 +43,7 @@ func TestAFailureAfterARedirectDoesNotDenyTheWrite(t *testing.T) {
 
 func TestTheCallersOwnKeyMayHaveBeenUsedBefore(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
+		n.transport.RetryFor = time.Second
 		requireDoubt := func(ctx context.Context) {
 			t.Helper()
 			_, err := n.do(ctx, "POST", "/", nil, "Idempotency-Key", "order-1")
