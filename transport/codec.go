@@ -30,7 +30,7 @@ var (
 //	14      cluster, group, from, to: each a uint8 length and that many bytes
 //	        body     up to head
 //	head    crc      uint32  CRC-32C of bytes 0 to head
-//	head+4  frames   entry frames (AppendEntries only), up to the end
+//	head+4  frames   entry frames (AppendEntries and Relay only), up to the end
 const (
 	kindAt = 1
 	headAt = 2
@@ -69,7 +69,11 @@ const (
 	kindLocated       = 18
 	kindReport        = 19
 	kindHostHeartbeat = 20
-	lastKind          = kindHostHeartbeat
+
+	// The following kinds were added in protocol revision 4.
+	kindRelay      = 21
+	kindRelayReply = 22
+	lastKind       = kindRelayReply
 
 	// kindRequest is the first kind for requests of Transport.Call, which are sent separately from messages.
 	kindRequest = 64
@@ -91,10 +95,9 @@ func Encode(dst []byte, m *raft.Message) []byte {
 	head[kindAt] = kind
 	binary.LittleEndian.PutUint32(head[headAt:], uint32(len(head)))
 	dst = binary.LittleEndian.AppendUint32(dst, raft.Checksum(head))
-	if a, ok := m.Body.(*message.AppendEntries); ok {
-		for i := range a.Entries {
-			dst = a.Entries[i].AppendFrame(dst)
-		}
+	entries := message.EntriesOf(m.Body)
+	for i := range entries {
+		dst = entries[i].AppendFrame(dst)
 	}
 	return dst
 }
@@ -112,6 +115,11 @@ func EncodedBytes(m *raft.Message) int {
 		if b.Probe != 0 {
 			n += probeBytes
 		}
+		for i := range b.Entries {
+			n += b.Entries[i].FrameBytes()
+		}
+	case *message.Relay:
+		n += appendEntriesBytes
 		for i := range b.Entries {
 			n += b.Entries[i].FrameBytes()
 		}

@@ -89,6 +89,10 @@ func kindOf(body raft.Body) byte {
 		return kindReport
 	case *message.HostHeartbeat:
 		return kindHostHeartbeat
+	case *message.Relay:
+		return kindRelay
+	case *message.RelayReply:
+		return kindRelayReply
 	}
 	return 0
 }
@@ -135,6 +139,8 @@ func appendBody(dst []byte, body raft.Body) []byte {
 		dst = le.AppendUint64(dst, uint64(b.Received))
 		dst = appendOptional64(le.AppendUint64(dst, uint64(b.Match)), b.Incarnation)
 		return appendOptional64(dst, b.Clock)
+	case *message.Relay: // it has the layout of an AppendEntries
+		return appendBody(dst, &message.AppendEntries{Prev: b.Prev, Entries: b.Entries})
 	case *message.Propose:
 		return appendPropose(dst, b)
 	case *message.ProposeReply:
@@ -207,6 +213,9 @@ func appendProposeReply(dst []byte, b *message.ProposeReply) []byte {
 func decodeBody(kind byte, body, frames []byte, term raft.Term) (raft.Body, error) {
 	if kind == kindAppendEntries {
 		return decodeAppendEntries(body, frames, term)
+	}
+	if kind == kindRelay {
+		return decodeRelay(body, frames, term)
 	}
 	if kind == 0 || kind > lastKind {
 		return nil, fmt.Errorf("%w: %d", ErrUnknownKind, kind)
@@ -307,6 +316,15 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 		return nil, corrupt("%d bytes after the last of %d entries", len(frames), count)
 	}
 	return a, nil
+}
+
+func decodeRelay(body, frames []byte, term raft.Term) (raft.Body, error) {
+	decoded, err := decodeAppendEntries(body, frames, term)
+	if err != nil {
+		return nil, err
+	}
+	a := decoded.(*message.AppendEntries)
+	return &message.Relay{Prev: a.Prev, Entries: a.Entries}, nil
 }
 
 func decodePropose(r *reader) *message.Propose {

@@ -116,6 +116,12 @@ type wireInstallSnapshotReply struct {
 	Incarnation uint64 `codec:"incarnation,omitempty"`
 }
 
+type wireRelayReply struct {
+	Stored      uint64 `codec:"stored,omitempty"`
+	Lacked      uint64 `codec:"lacked,omitempty"`
+	Incarnation uint64 `codec:"incarnation,omitempty"`
+}
+
 // msgpackHandle is shared because it caches the layout of each type. It is safe for concurrent use.
 var msgpackHandle = newMsgpackHandle()
 
@@ -142,6 +148,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireAskMembers{Addr: b.Addr, Locate: b.ID}
 	case *message.Located:
 		w = &wireLocated{b.ID}
+	case *message.RelayReply:
+		w = &wireRelayReply{uint64(b.Stored), uint64(b.Lacked), b.Incarnation}
 	case *message.Report:
 		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
 			uint64(b.VerifyAfter), b.Withheld, []byte(b.Schema)}
@@ -202,6 +210,12 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		var w wireLocated
 		err := decodeMap(body, &w)
 		return &message.Located{ID: w.ID}, err
+	case kindRelayReply:
+		var w wireRelayReply
+		err := decodeMap(body, &w, &w.Stored, &w.Lacked)
+		return &message.RelayReply{
+			Stored: raft.Index(w.Stored), Lacked: raft.Index(w.Lacked), Incarnation: w.Incarnation,
+		}, err
 	case kindReport:
 		return decodeReport(body)
 	case kindHostHeartbeat:

@@ -112,7 +112,7 @@ func (f *fields) write(m *raft.Message) []byte {
 func hasFlags(kind byte) bool { return kind >= kindAppendEntries && kind <= kindHeartbeatReply }
 
 func isBinary(kind byte) bool {
-	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply
+	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply || kind == kindRelay
 }
 
 // appendExtended appends the body of m with as much of its extension as the receiver understands. It returns the kind

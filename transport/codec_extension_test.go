@@ -157,3 +157,18 @@ func goldenOfRevision3() map[string]raft.Message {
 	}
 	return all
 }
+
+// goldenOfRevision4 returns a message of each form that revision 4 has added.
+func goldenOfRevision4() map[string]raft.Message {
+	all := map[string]raft.Message{}
+	entry, _ := raft.MakeEntry(nil, 3, 8, raft.EntryCommand, []byte("relayed"))
+	for name, body := range map[string]raft.Body{
+		"relay":       &message.Relay{Prev: raft.LogID{Term: 2, Index: 7}, Entries: []raft.Entry{entry}},
+		"relay_reply": &message.RelayReply{Stored: 9, Lacked: 8, Incarnation: 1 << 63},
+	} {
+		e := fullEnvelope
+		e.Understands, e.Revision = envelope.Revision4, envelope.Revision4
+		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
+	}
+	return all
+}

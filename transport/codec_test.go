@@ -533,6 +533,7 @@ func golden() map[string]raft.Message {
 	maps.Copy(all, goldenOfRevision1())
 	maps.Copy(all, goldenOfRevision2())
 	maps.Copy(all, goldenOfRevision3())
+	maps.Copy(all, goldenOfRevision4())
 	return all
 }
 

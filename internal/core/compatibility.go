@@ -82,7 +82,7 @@ func (c *Core) noteRevision(m *raft.Message) {
 		m.Envelope = envelope.Envelope{} // revision 0 would not have decoded the envelope
 	}
 	switch m.Body.(type) {
-	case *message.Propose, *message.ProposeReply:
+	case *message.Propose, *message.ProposeReply, *message.Relay:
 		if m.Envelope.Revision == envelope.Revision0 {
 			return // in revision 0 these messages have no flag for the sender's revision
 		}

@@ -115,6 +115,8 @@ func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 		b.Incarnation = c.incarnation()
 	case *message.InstallSnapshotReply:
 		b.Incarnation = c.incarnation()
+	case *message.RelayReply:
+		b.Incarnation = c.incarnation()
 	default:
 		return false
 	}

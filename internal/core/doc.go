@@ -60,6 +60,7 @@
 //	disk_identity.go      a voter that has lost its disk does not count
 //	unknown_peers.go      what a peer outside the configuration may ask for
 //	witness.go            a voter that keeps the log and no state
+//	witness_relay.go      a witness passes entries to a voter that the leader can't reach
 //	addresses.go          members that have moved are found
 //	forced_recovery.go    an operator recovers from a lost quorum
 //	compatibility.go      members of earlier releases and of other libraries

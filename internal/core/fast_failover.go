@@ -284,7 +284,12 @@ func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()
 // priorityDelay returns how long a member without a leader lets better members campaign first: one election timeout
 // for each priority above its own. A member that is not fit to lead waits for all priorities. So does a member that
 // was just blocked as the leader, because its log is the longest and it would win again.
+//
+// A witness that has refused a voter with a shorter log does not wait, because that voter can't win without it.
 func (c *Core) priorityDelay() time.Duration {
+	if l := &c.leaderless; c.o.Witness && l.refusedAt != 0 && !l.steppedAside && !l.wasBlocked {
+		return 0
+	}
 	line := c.ranking()
 	own := line.rank(c.o.ID)
 	if !c.alone() && !c.mustLeadInterim() {

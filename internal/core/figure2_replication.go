@@ -291,6 +291,8 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 		if entries[0].Index == c.dispatched+1 && newest.Index <= c.box.Commit() && len(c.out.Apply) == 0 {
 			c.dispatch(entries)
 		}
+	case c.leading == nil:
+		c.relayBatch(peer, entries)
 	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
 		if p.ProbeEmpty() {
 			c.sendEntries(p, nil) // send the probe now, so that the entries need not be read again
@@ -515,6 +517,7 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 			// nothing to compare, and the follower needs a snapshot.
 			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 			p.Retreat(min(agreed, b.Hint.Index) + 1)
+			c.noteRejection(p, b.Hint.Index)
 		}
 		return
 	}

@@ -75,7 +75,7 @@ func (c *Core) answerOldTerm(m *raft.Message) {
 		return
 	}
 	switch m.Body.(type) {
-	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
+	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.Relay:
 		// Reply with only the term, because the sender may have become the leader of this term since.
 		c.send(m.From, &message.HeartbeatReply{})
 	}
@@ -280,7 +280,7 @@ func (c *Core) emit(m raft.Message) {
 	}
 	c.reportWallClock(m.Body)
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
-	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillsMessage(b.Entries) {
+	if c.fillsMessage(message.EntriesOf(m.Body)) {
 		m.Envelope.Revision = envelope.Revision0
 	}
 	c.identify(&m)
@@ -328,6 +328,9 @@ func replaces(old, body raft.Body) bool {
 	case *message.InstallSnapshotReply:
 		was, ok := old.(*message.InstallSnapshotReply)
 		return ok && was.Last == now.Last && was.Match <= now.Match
+	case *message.RelayReply:
+		was, ok := old.(*message.RelayReply)
+		return ok && was.Stored <= now.Stored
 	case *message.RequestVoteReply:
 		was, ok := old.(*message.RequestVoteReply)
 		return ok && *was == *now

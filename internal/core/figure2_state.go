@@ -386,6 +386,8 @@ type follower struct {
 	catchUp catchUp
 	// toldAhead is the last commit index that announceAtOnce sent to the peer.
 	toldAhead raft.Index
+	// lacked is a committed entry that the peer lacked when this witness was elected, or 0; see witness_relay.go.
+	lacked raft.Index
 	// seen measures the peer's progress. It is reset to nil when the peer goes silent.
 	seen *observe.Follower
 
@@ -415,7 +417,7 @@ func (c *Core) startOver(p *follower) {
 	forgetful := p.Forgetful
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Forgetful, p.Fetching, p.seen = forgetful, slices.Contains(c.fetching, p.ID), nil
-	p.toldAhead = 0
+	p.toldAhead, p.lacked = 0, 0
 	p.catchUp = catchUp{
 		roundEnd: max(c.box.Commit(), 1), roundBegan: c.now, gapAt: c.now, movedAt: c.now,
 		probeBase: c.leading.lastProbe,

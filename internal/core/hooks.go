@@ -7,6 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/core/observe"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -95,7 +96,9 @@ type extensions struct {
 	refused  []Refused
 	refusals uint64
 
+	// droppable is the last entry that a witness may discard; see witness.go and witness_relay.go.
 	droppable raft.Index
+	relay     relay
 
 	// revisions holds the protocol revision of each peer; see compatibility.go.
 	revisions []peerRevision
@@ -157,6 +160,9 @@ func (c *Core) resetAfterElection() {
 	c.wasCurrent, c.peerCheck = true, peerCheck{}
 	c.leaderless = leaderless{}
 	c.adjustPatience()
+	if c.o.Witness && c.revision() >= envelope.Revision4 {
+		c.relay.committedAtElection = c.box.Commit()
+	}
 }
 
 // afterTick runs the timers other than those for elections and heartbeats.
@@ -198,7 +204,9 @@ func (c *Core) beforeEntriesLeave() {
 	c.trackCatchUp()
 	c.advanceChange()
 	c.resumeCommands()
+	c.dropForCaughtUpFollowers()
 	c.advanceWitness()
+	c.relayEntries()
 	c.advanceTransfer()
 }
 
@@ -247,6 +255,10 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 	case *message.AppendEntries, *message.InstallSnapshot:
 		if c.mistakenForFull() {
 			return false
+		}
+	case *message.Relay, *message.RelayReply:
+		if c.revision() < envelope.Revision4 {
+			return false // an earlier revision would not have decoded the message
 		}
 	}
 	c.learnWallClock(m)
@@ -313,6 +325,10 @@ func (c *Core) afterMessage(m *raft.Message) {
 		c.onProposeReply(m.From, b)
 	case *message.Report:
 		c.onReport(m.From, b)
+	case *message.Relay:
+		c.onRelay(m, b)
+	case *message.RelayReply:
+		c.onRelayReply(m.From, b)
 	}
 	c.observeMessage(m)
 }

@@ -123,6 +123,9 @@ func (c *Core) largestInstall() (bytes int64) {
 // fetches in chunks. The follower waits for the next snapshot if there is none, or if the newest has an earlier life
 // ID or a diverged state.
 func (c *Core) startInstall(p *follower) {
+	if !c.mayBeSentState(p) {
+		return
+	}
 	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
 		if c.applied >= end {
 			c.saveFor(p)

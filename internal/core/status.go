@@ -92,6 +92,8 @@ type Status struct {
 
 	// Witness is zero unless this member is a witness.
 	Witness message.WitnessLog
+	// Droppable is the last entry that a witness may discard.
+	Droppable raft.Index
 
 	// GivenUp is set if a forced recovery has stopped this member for good; see forced_recovery.go.
 	GivenUp bool
@@ -158,6 +160,7 @@ func (c *Core) Status() Status {
 		LeaderCommit:  max(c.box.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
 		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
+		Droppable: c.droppable,
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.voteStatus(p.ID).suspended() {

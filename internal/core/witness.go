@@ -27,7 +27,8 @@ import (
 // Then a majority whose longest log is the witness's elects it as an interim leader (interim_leader.go), and it sends
 // the missing entries and transfers leadership. Four decisions keep that true:
 //
-//   - The witness compacts only what is droppable: stored by a full voter of every majority.
+//   - The witness compacts only what is droppable: stored by a full voter of every majority. It learns that from the
+//     leader, or from the voters themselves (witness_relay.go).
 //   - When it keeps more than its limit, the leader takes no commands.
 //   - There is one witness among the voters. So an entry that was committed without it is
 //     droppable, and it may skip what a snapshot covers.
@@ -80,7 +81,13 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 		return
 	}
 	c.toldWitness = true
-	if i := min(keepFrom-1, c.box.Commit()); i > c.droppable {
+	c.raiseDroppable(keepFrom - 1)
+	c.watchStall(keepFrom)
+}
+
+// raiseDroppable lets a witness compact the committed entries up to i.
+func (c *Core) raiseDroppable(i raft.Index) {
+	if i = min(i, c.box.Commit()); i > c.droppable {
 		c.droppable = i
 		c.compact()
 	}
@@ -167,12 +174,17 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	if p, _ := c.intended(id); p.Priority != raft.Witness {
 		return 0
 	}
+	return c.storedInEveryMajority(c.stored) + 1
+}
+
+// storedInEveryMajority returns the last committed entry that is droppable, given what each full voter has stored.
+func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
 	conf := c.configuration()
-	i := min(c.box.Commit(), inEveryMajority(conf.Voters, c.stored))
+	i := min(c.box.Commit(), inEveryMajority(conf.Voters, stored))
 	if conf.Joint() {
-		i = min(i, inEveryMajority(conf.Outgoing, c.stored))
+		i = min(i, inEveryMajority(conf.Outgoing, stored))
 	}
-	return i + 1
+	return i
 }
 
 // intended looks up a peer in the configuration, or else in the target of the change in progress.
@@ -242,6 +254,13 @@ func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 func (c *Core) runsAsIntended(p *follower) bool {
 	meant, member := c.intended(p.ID)
 	return !member || isWitness(meant) == (p.witness.Limit > 0)
+}
+
+// mayBeSentState reports whether a peer may be told to install a snapshot. A peer that is configured as a witness must
+// first have said that it runs as one, because otherwise it would download the whole state in vain.
+func (c *Core) mayBeSentState(p *follower) bool {
+	meant, _ := c.intended(p.ID)
+	return !isWitness(meant) || p.witness.Limit > 0
 }
 
 // memberMismatch returns why a peer's kind or release does not suit the configuration. It returns "" if they do, or

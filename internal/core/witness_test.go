@@ -130,8 +130,8 @@ func TestCommandsWaitAtTheWitnessLimitUntilTheVoterIsBack(t *testing.T) {
 	require.Zero(t, c.member("w").Status().Witness.Bytes)
 }
 
-// a has every entry, but b can't know that.
-func TestWitnessStaysAtItsLimitUntilBothVotersAnswer(t *testing.T) {
+// a has every entry. The new leader b can't know that, but the witness can.
+func TestWitnessLeavesItsLimitWhenTheMissingVoterCatchesUp(t *testing.T) {
 	c, a := atLimit(t)
 	b := c.member("b")
 	a.crash()
@@ -139,10 +139,6 @@ func TestWitnessStaysAtItsLimitUntilBothVotersAnswer(t *testing.T) {
 	c.pass(10 * testElection)
 	require.Equal(t, b, c.leader())
 	require.Len(t, b.commands(), 4)
-	b.refused(t, raft.ErrDiskFull)
-
-	a.start()
-	c.pass(testElection)
 	b.commit("y")
 	require.Len(t, b.commands(), 5)
 }

@@ -14,8 +14,9 @@ const (
 	Revision1
 	Revision2
 	Revision3
+	Revision4
 
-	Newest = Revision3
+	Newest = Revision4
 )
 
 // MaxBytes bounds what an Envelope adds to a message with entries.

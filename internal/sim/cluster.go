@@ -72,6 +72,8 @@ type Cluster struct {
 	filter func(from, to int, data []byte) int
 	// downgraded makes members speak protocol revision 0 from their next start. Scripts may set it.
 	downgraded bool
+	// withoutRelay lists the machines that a scenario starts with protocol revision 3.
+	withoutRelay []int
 
 	// out is shared by all members, so that none can rely on it after its turn.
 	out core.Output

@@ -49,6 +49,7 @@ func (c *Cluster) liveness() {
 	c.checkGreen()
 	c.checkTimeMoves()
 	c.checkCompaction()
+	c.witnessOutages()
 	c.checkEnd()
 }
 

@@ -42,6 +42,10 @@ type member struct {
 	// reportsNothing is set if the member speaks protocol revision 0, and so reports neither its applied index nor
 	// its wall clock. everReportedNothing is set if that was so at any start.
 	reportsNothing, everReportedNothing bool
+	// revision is the newest protocol revision that the member has spoken since its last start.
+	revision envelope.Revision
+	// committedAtElection is the commit index with which a witness last became the leader since its start, or 0.
+	committedAtElection raft.Index
 
 	// offset is added to the member's monotonic clock.
 	offset time.Duration
@@ -190,6 +194,7 @@ func (m *member) boot() {
 	if m.host != nil {
 		m.takeSeat(&o)
 	}
+	m.revision, m.committedAtElection = o.Revision, 0
 	m.reportsNothing = o.Revision == envelope.Revision0
 	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
 	if err == nil {
@@ -241,6 +246,9 @@ func (m *member) options() core.Options {
 	o.ID = m.ID
 	if !o.Foreign && !m.runsOldRelease() {
 		o.Revision = envelope.Newest
+	}
+	if m.lacksRelay() {
+		o.Revision = min(o.Revision, envelope.Revision3)
 	}
 	o.Labels = m.labels()
 	twin := uint64(m.Index)

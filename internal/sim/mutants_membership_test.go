@@ -127,7 +127,7 @@ var memberScripted = []mutant{
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
 		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
-		healthMutants, machineMutants, turnMutants, readMutants, everyScripted())
+		healthMutants, machineMutants, turnMutants, readMutants, witnessMutants, everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.

@@ -30,6 +30,7 @@ var searched = map[string]string{
 	"a lease outlives a transfer":                              "lease_transfer",
 
 	"a witness is not told what to keep":            "witness",
+	"a witness passes on nothing across a cut link": "witness_cut_link",
 	"a witness never stands in":                     "witness",
 	"a new witness need not wait for a full voter":  "witness_replaced",
 	"a witness is taken at its leader's word":       "witness_mistaken",
@@ -51,7 +52,7 @@ var searchMutants = []mutant{
 	{"a leader sleeps through the write that commits", "internal/core/fast_paths.go",
 		[][2]string{{"if p.Match > commit {", "if p.Match > commit && false {"}}},
 	{"a witness is not told what to keep", "internal/core/witness.go",
-		[][2]string{{"min(c.box.Commit(), inEveryMajority(conf.Voters, c.stored))", "c.box.Commit()"}}},
+		[][2]string{{"c.storedInEveryMajority(c.stored) + 1", "c.box.Commit() + 1"}}},
 	{"a witness never stands in", "internal/core/interim_leader.go",
 		[][2]string{{"if c.role != Follower || led ||", "if c.role != Follower || led || c.o.Witness ||"},
 			{"self.Priority <= raft.NeverLeader", "self.Priority == raft.NeverLeader"}}},

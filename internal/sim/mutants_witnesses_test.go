@@ -2,10 +2,27 @@ package sim
 
 const witnessFile = "internal/core/witness.go"
 
+const relayFile = "internal/core/witness_relay.go"
+
+// witnessMutants are defects of witnesses that random seeds must find.
+var witnessMutants = []mutant{
+	{"a witness passes on nothing across a cut link", relayFile, [][2]string{
+		{"return v.ready && overdue != 0", "return false && v.ready && overdue != 0"}}},
+	{"a witness adds up the outages of different voters", relayFile, [][2]string{
+		{"p.lacked = i", ""}}},
+}
+
 // witnessScripted are defects of witnesses. A scenario finds each at once.
 var witnessScripted = []mutant{
 	{"a witness compacts what a full voter lacks", witnessFile, [][2]string{
 		{"\t\treturn c.droppable\n", "\t\treturn math.MaxUint64\n"}}},
+	{"a witness relays entries that are not committed", relayFile, [][2]string{
+		{"c.tail.Entries(v.Stored+1, c.box.Commit(),", "c.tail.Entries(v.Stored+1, c.tail.Last().Index,"},
+		{" && last <= c.box.Commit() {", " {"}, {"v.Stored < c.box.Commit()", "v.Stored < c.tail.Last().Index"}}},
+	{"a witness discards what only one full voter has", relayFile, [][2]string{
+		{"b.Incarnation, b.Lacked)", "b.Incarnation, b.Stored)"}}},
+	{"a voter answers the witness before its entries are durable", relayFile, [][2]string{
+		{"c.sendWhenDurable(m.From,", "c.send(m.From,"}}},
 	{"a witness never compacts", witnessFile, [][2]string{
 		{"\t\treturn c.droppable\n", "\t\treturn 0\n"}}},
 	{"a leader ignores the limit of its witness", witnessFile, [][2]string{

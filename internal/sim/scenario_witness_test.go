@@ -105,7 +105,12 @@ func TestScenarioWitnessPassesOnEntriesAndHandsOver(t *testing.T) {
 		c.writeAndCompact(x.leader)
 		x.leader.crash(true, never)
 		late.restartAfter(0)
-		for c.elect(x.witness); c.leader() == x.witness; c.elapse(c.swarm.LinkDelay) {
+		c.elect(x.witness)
+		// The witness can't begin the transfer yet when the first forwarded command arrives.
+		mend := c.cut([]int{x.witness.Index}, []int{late.Index}, bulk)
+		c.after(3*c.swarm.Heartbeat, mend)
+		c.elapse(3 * c.swarm.Heartbeat / 2)
+		for ; c.leader() == x.witness; c.elapse(c.swarm.LinkDelay) {
 			c.check(c.now < 30*c.swarm.Election, "I33 convergence", "the witness stays%s", c.summary())
 			c.writeOne(late)
 		}
@@ -160,7 +165,7 @@ func TestScenarioWitnessWithoutEntriesBlocksNoWrites(t *testing.T) {
 		c.fillWitness(x)
 		c.cut(c.others(x.witness.Index), []int{x.witness.Index}, bulk)
 		x.witness.crash(true, 0)
-		x.others[0].restartAfter(0)
+		x.others[0].restartAfter(c.swarm.Election / 2) // by then the witness follows the leader, and won't campaign
 		c.elapse(5 * c.swarm.Election)
 		c.check(x.witness.Status.Witness.Full(), "I35 not vacuous", "the witness has room")
 		c.awaitService()
@@ -195,6 +200,7 @@ func TestScenarioWitnessIsFullInARestore(t *testing.T) {
 		}
 		x.leader.proposeChunk(&message.RestoreChunk{ID: 1, Data: []byte("first")}, &chunk{})
 		c.fillWitness(x)
+		c.withoutRelay = []int{x.others[0].Index} // otherwise it would get the entries from the witness
 		x.others[0].restartAfter(0)
 		c.awaitService()
 		c.check(c.report.Snapshots.Abandoned > 0, "I35 not vacuous", "no restore was in the way")
@@ -341,6 +347,7 @@ func TestScenarioWitnessReplacesALeaderWithoutState(t *testing.T) {
 		c.writeAndCompact(x.leader)
 		x.leader.crash(true, 0)
 		x.leader.damageSnapshot()
+		c.withoutRelay = []int{late.Index} // otherwise it would get the entries from the witness as a follower
 		late.restartAfter(0)
 		c.filter = func(from, _ int, data []byte) int {
 			_, asks := c.decoded(data).Body.(*message.RequestVote)

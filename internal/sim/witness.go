@@ -172,7 +172,7 @@ func (c *Cluster) correctKinds() {
 }
 
 // witnessAtLimit reports whether a degraded group may refuse commands: some majority has no healthy
-// full voter, and the log of the witness has reached its limit.
+// full voter, and the entries that the witness has to keep have reached its limit.
 func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
 	full := func(id raft.PeerID) bool {
@@ -183,10 +183,25 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	keeps := !checkers.InEveryMajority(conf.Voters, full) ||
 		conf.Joint() && !checkers.InEveryMajority(conf.Outgoing, full)
 	atLimit := func(m *member) bool {
-		return m.Witness && conf.IsVoter(m.ID) && int64(c.history.Bytes(m.Member)) >= limit
+		return m.Witness && conf.IsVoter(m.ID) && int64(m.mustKeep()) >= limit
 	}
 	return c.history.Excuse(checkers.WitnessAtLimit,
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
+}
+
+// mustKeep returns the size of the entries that a witness can't know to be droppable. Those are the entries that the
+// full voters of some majority really lack, and those that it did not know to be committed when it took over from a
+// leader. A witness that has restarted or runs an earlier release may have to keep its whole log.
+func (m *member) mustKeep() int {
+	h := m.c.history
+	if m.Life > 1 || !m.knowsRelay() {
+		return h.Bytes(m.Member)
+	}
+	known := h.StoredInEveryMajority()
+	if m.committedAtElection != 0 {
+		known = min(known, m.committedAtElection)
+	}
+	return h.BytesAfter(m.Member, known)
 }
 
 // countWitnesses counts the witness events in a step. committed is the configuration that was committed before the
@@ -197,7 +212,9 @@ func (m *member) countWitnesses(
 	n := &m.c.report.Witnesses
 	count := func(n *int, happened bool) { *n += int(record.Bit(happened)) }
 	if m.Witness {
-		count(&n.Led, m.Status.Role == core.Leader && before.Role != core.Leader)
+		if m.Status.Role == core.Leader && before.Role != core.Leader {
+			n.Led, n.RunsLed, m.committedAtElection = n.Led+1, 1, before.Committed
+		}
 		count(&n.Compacted, o.Write.Compact > 0)
 		count(&n.Skipped, o.Write.Reset.Index > 0)
 	}

@@ -3,6 +3,7 @@ package explore
 import (
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -66,6 +67,9 @@ func (e *explorer) firstStart() (p position) {
 	for i, id := range ids[:e.members] {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
 		o.witness = strings.Contains(e.witnesses, string(id))
+		if o.revision = envelope.Newest; e.noRelay {
+			o.revision = envelope.Revision3
+		}
 		if first.IsVoter(id) {
 			o.peers = first
 		}
@@ -94,5 +98,8 @@ func (e *explorer) check(p *position) string {
 	if fault := e.safety.checkReads(members, committed); fault != "" || e.safetyOnly {
 		return fault
 	}
-	return e.liveness.check(members, committed)
+	if fault := e.liveness.check(members, committed); fault != "" || !e.cutLink {
+		return fault
+	}
+	return runWithCutLink(members)
 }

@@ -90,7 +90,7 @@ var writeNumbers = []string{
 	"core.Core.termSeq", "core.extensions.leaseSeq", "core.extensions.renewedSeq",
 	"core.heldMessage.seq",
 	"core.roleState.pendingVoteSeq", "core.inflightWrite.seq", "logmanager.Tail.seq",
-	"logmanager.mark.seq", "logmanager.Write.Seq",
+	"logmanager.inflightWrite.seq", "logmanager.Write.Seq",
 }
 
 // The core compares the rounds of heartbeats that were answered with certain limits. These instants

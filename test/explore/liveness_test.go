@@ -33,7 +33,7 @@ func (l liveness) check(members []*state, committed *history) (fault string) {
 			continue
 		}
 		if _, known := l[running]; !known {
-			l[running] = run(slices.DeleteFunc(slices.Clone(running[:]), isOff))
+			l[running] = connect(slices.DeleteFunc(slices.Clone(running[:]), isOff)).run()
 		}
 		if l[running] != "" {
 			return l[running]
@@ -80,8 +80,7 @@ func isQuorum(running [len(ids)]*state, conf *raft.Configuration) bool {
 }
 
 // run lets members run until they serve, and returns what is wrong if they don't.
-func run(members []*state) (fault string) {
-	n := connect(members)
+func (n network) run() (fault string) {
 	served := false
 	if broken := catch(func() { served = n.serves() }); broken != "" {
 		return fmt.Sprintf("an assertion fails once these members run: %s\n%s", broken, n)

@@ -22,6 +22,9 @@ const group = "g"
 // machine is a running member with its host, which carries out every output at once, except for the
 // writes to a disk that hangs.
 type machine struct {
+	// cutFrom is the member whose messages don't arrive. It is set only while liveness is checked.
+	cutFrom raft.PeerID
+
 	id      raft.PeerID
 	options *options
 	member  *membertest.Member
@@ -55,6 +58,7 @@ type options struct {
 	neverFounds bool
 	leases      bool
 	witness     bool
+	revision    envelope.Revision
 }
 
 // start starts the member from its disk. Unfinished writes are lost.
@@ -63,7 +67,7 @@ func (m *machine) start() {
 	m.applied = m.disk.newest.Last
 	m.member = must(membertest.Start(core.Options{
 		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, StartNonce: 1,
-		Revision: envelope.Newest, Witness: m.options.witness,
+		Revision: m.options.revision, Witness: m.options.witness,
 		Peers: m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message

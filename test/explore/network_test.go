@@ -27,7 +27,7 @@ func (n network) settle(first *machine) {
 			panic("members answer each other without end")
 		}
 		msg := queue[i]
-		if at := slices.IndexFunc(n, func(m *machine) bool { return m.id == msg.To }); at >= 0 {
+		if at := slices.IndexFunc(n, func(m *machine) bool { return m.id == msg.To && m.cutFrom != msg.From }); at >= 0 {
 			m := n[at]
 			m.receive(msg)
 			m.carryOut()

@@ -24,6 +24,14 @@ func (m *machine) asKept(s raft.SnapshotMeta) raft.SnapshotMeta {
 	return s
 }
 
+// runWithCutLink lets all members run while a and b reach only the witness, and returns what is wrong unless all of
+// them apply a new command.
+func runWithCutLink(members []*state) (fault string) {
+	n := connect(members)
+	n[0].cutFrom, n[1].cutFrom = n[1].id, n[0].id
+	return n.run()
+}
+
 var (
 	replaceBByD = change("X replaces b by d",
 		edit(message.EditAdd, "d"), edit(message.EditRemove, "b"))
@@ -53,6 +61,10 @@ var smallWitnessWorlds = []*world{
 		steps:  times{campaign: 1, loseMessage: 1},
 		only:   takers{campaign: "c"},
 		goals:  []goal{witnessKeeps, witnessDrops, witnessLeads, servesInTerm(3)}},
+	{name: "witness_cut_link", members: 3, witnesses: "c", cutLink: true, terms: 2, prefix: witnessAhead,
+		steps: times{takeSnapshot: 1, campaign: 1, loseMessage: 0},
+		only:  takers{takeSnapshot: "c", campaign: "ab"},
+		goals: []goal{witnessKeeps, witnessDrops, servesInTerm(2)}},
 	{name: "witness_replaced", members: 4, witnesses: "cd", terms: 1,
 		prefix: witnessAhead + "a takes a snapshot;",
 		steps:  times{replaceWitness: 1, command: 1, takeSnapshot: 1, loseMessage: 0},
@@ -60,7 +72,7 @@ var smallWitnessWorlds = []*world{
 		goals:  []goal{witnessDrops, changeEnds}},
 	{name: "witness_mistaken", members: 4, witnesses: "cd", prefix: founded, terms: 1,
 		steps: times{replaceBByD: 1, command: 1, loseMessage: 1}},
-	{name: "witness_lost_state", members: 3, witnesses: "c", terms: 2,
+	{name: "witness_lost_state", members: 3, witnesses: "c", noRelay: true, terms: 2,
 		prefix: witnessAhead + "a takes a snapshot; the newest snapshot of a is damaged;",
 		steps:  times{takeSnapshot: 1, timeOut: 1, campaign: 1, loseMessage: 0},
 		only:   takers{timeOut: "b", campaign: "a"},

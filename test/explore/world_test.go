@@ -20,6 +20,10 @@ type world struct {
 	allMayFound bool   // else only a may found the group
 	leases      bool
 	safetyOnly  bool // liveness is not checked
+	// cutLink also requires liveness, of all members, while the link between a and b is cut.
+	cutLink bool
+	// noRelay makes all members speak protocol revision 3, in which a witness supplies a voter only as its leader.
+	noRelay bool
 }
 
 // times says how often a step may happen. One that is not listed does not, unless it is free.

@@ -133,12 +133,11 @@ func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
 
 // bulkBytes returns the size of the entries or commands in a message. Other messages are small.
 func bulkBytes(m *raft.Message) (bytes int) {
-	switch b := m.Body.(type) {
-	case *message.AppendEntries:
-		for i := range b.Entries {
-			bytes += b.Entries[i].FrameBytes()
-		}
-	case *message.Propose:
+	entries := message.EntriesOf(m.Body)
+	for i := range entries {
+		bytes += entries[i].FrameBytes()
+	}
+	if b, ok := m.Body.(*message.Propose); ok {
 		for i := range b.Commands {
 			bytes += raft.FrameHead + len(b.Commands[i].Data)
 		}

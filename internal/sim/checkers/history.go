@@ -271,6 +271,7 @@ func (h *History) Sent(m *Member, msg *raft.Message) {
 	h.forwarded(msg)
 	h.busyIsTrue(m, msg)
 	h.reportsItsLog(m, msg)
+	h.relaysAreTrue(m, msg)
 }
 
 // Durable records that a write of a member is durable.

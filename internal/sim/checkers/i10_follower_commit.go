@@ -22,6 +22,9 @@ func (h *History) followerCommit(s *step) {
 		allowed = max(allowed, r.Last.Index)
 	}
 	for _, msg := range s.received {
+		if r, ok := msg.Body.(*message.Relay); ok { // it has only committed entries, which the leader has (I79)
+			allowed = max(allowed, r.Prev.Index+raft.Index(len(r.Entries)))
+		}
 		b, ok := msg.Body.(*message.AppendEntries)
 		l := h.leaders[msg.Term]
 		if !ok || l == nil || l.m.ID != msg.From {

@@ -55,13 +55,13 @@ func (h *History) Remembers(m *Member, z core.Sizes) {
 // batchBounds checks that a message stays within the limit for a batch, unless it carries a single
 // entry that is larger.
 func (h *History) batchBounds(m *Member, msg *raft.Message) {
-	b, ok := msg.Body.(*message.AppendEntries)
-	if !ok || len(b.Entries) < 2 {
+	entries := message.EntriesOf(msg.Body)
+	if len(entries) < 2 {
 		return
 	}
 	bytes := 0
-	for i := range b.Entries {
-		bytes += b.Entries[i].FrameBytes()
+	for i := range entries {
+		bytes += entries[i].FrameBytes()
 	}
 	h.Check(bytes <= h.limits.Replication.BatchBytes, "I31 bounds",
 		"m%d sends %d bytes of entries in one message", m.Index, bytes)

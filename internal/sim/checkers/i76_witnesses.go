@@ -15,6 +15,8 @@ const (
 	rebuilds = "I76 every majority can rebuild the state"
 	NoState  = "I77 a witness is no source of state"
 	bounded  = "I78 a witness keeps a bounded log, and leads briefly"
+
+	KeepsOnlyLacking = "I79 a witness passes on what a voter lacks, and then discards it"
 )
 
 // witnesses runs the witness checkers on a step.
@@ -117,6 +119,39 @@ func limited(e raft.Entry) bool {
 // even number of voters, half of them are enough.
 func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
+}
+
+// StoredInEveryMajority returns the last committed entry that a full voter of every majority has on the disk with which
+// it votes.
+func (h *History) StoredInEveryMajority() raft.Index {
+	k, i := h.Members(), h.Commit()
+	has := func(id raft.PeerID) bool {
+		m := h.member(id)
+		return !m.Witness && h.keptData(k, m) && h.stores(m, i)
+	}
+	for i > 0 && !(InEveryMajority(k.Voters, has) && (!k.Joint() || InEveryMajority(k.Outgoing, has))) {
+		i--
+	}
+	return i
+}
+
+// BytesAfter returns the size of a member's entries after index i.
+func (h *History) BytesAfter(m *Member, i raft.Index) int {
+	return m.bytesFrom(max(i, m.Current.base) + 1)
+}
+
+// relaysAreTrue is the part of I79 about messages: only a witness relays, and only committed entries. A voter that
+// answers has the committed entries on its disk, as far as it says.
+func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
+	switch b := msg.Body.(type) {
+	case *message.Relay:
+		last := b.Prev.Index + raft.Index(len(b.Entries))
+		h.Check(m.Witness && last <= h.Commit() && (last == 0 || m.Current.chain(last) == h.committed[last-1].chain),
+			KeepsOnlyLacking, "m%d relays entries up to %d, and %d is committed", m.Index, last, h.Commit())
+	case *message.RelayReply:
+		h.Check(b.Stored == 0 || b.Stored <= h.Commit() && h.stores(m, b.Stored), "I11 acks tell the truth",
+			"m%d tells the witness that it has stored the committed entries up to %d", m.Index, b.Stored)
+	}
 }
 
 // sizeError is how much a log may underestimate the size of a range of entries: one 256 KiB step at each end.

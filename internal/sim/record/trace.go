@@ -91,6 +91,10 @@ func Describe(m *raft.Message, peer int) (string, []uint64) {
 			uint64(b.Commit))
 	case *message.AppendEntriesReply:
 		return "append!", append(n, Bit(!b.Reject), uint64(b.Match), uint64(b.Prev), uint64(b.Hint.Index))
+	case *message.Relay:
+		return "relay?", append(n, uint64(b.Prev.Term), uint64(b.Prev.Index), uint64(len(b.Entries)))
+	case *message.RelayReply:
+		return "relay!", append(n, uint64(b.Stored), uint64(b.Lacked))
 	case *message.Heartbeat:
 		return "beat?", append(n, b.Round, uint64(b.Commit))
 	case *message.HeartbeatReply:

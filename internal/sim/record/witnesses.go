@@ -14,6 +14,12 @@ type Witnesses struct {
 	Removed   int
 	Beside    int // changes of the full voters in a group with a witness
 	Misfits   int // machines that were added or restarted as the wrong kind of member
+
+	RunsLed     int // runs in which a witness won a term
+	Relayed     int // cut links across which a witness had to relay entries
+	OldLeader   int // those of them with a leader of an earlier release
+	OldWitness  int // cut links beside a witness of an earlier release
+	OldFollower int // cut links to a follower of an earlier release
 }
 
 // Add adds the counts of another run.
@@ -25,5 +31,6 @@ func (w *Witnesses) Add(o *Witnesses) {
 
 func (w *Witnesses) all() []*int {
 	return []*int{&w.Runs, &w.Led, &w.Compacted, &w.Skipped, &w.Lacking, &w.Emptied, &w.Refused,
-		&w.Added, &w.Replaced, &w.Removed, &w.Beside, &w.Misfits}
+		&w.Added, &w.Replaced, &w.Removed, &w.Beside, &w.Misfits, &w.RunsLed, &w.Relayed, &w.OldLeader, &w.OldWitness,
+		&w.OldFollower}
 }

@@ -1,0 +1,247 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A witness relays committed entries to the full voters that its leader can't reach, and finds out by itself which
+// entries it may discard. Without this, one cut link between two sites would fill the witness and stop all writes,
+// and the entries that it kept during one voter's outage would count against the next voter's.
+//
+// The leader takes no part, so it may run an earlier release. Relaying changes no commit, vote, read or lease: a Relay
+// has only entries that are committed already, and the voter does not take it as a sign of a leader. A Relay does carry
+// the witness's term, which is at least the term in which its entries were committed. So every leader that the voter
+// can follow from then on has those entries (§5.4).
+//
+// Besides the leader's word, there are two proofs that an entry is droppable (see witness.go):
+//
+//   - A full voter of every majority reports that it has stored the entry.
+//   - One full voter lacked the entry when it was already committed, and has stored it since. The majority that
+//     committed the entry did not include that voter, so with it the full voters that have stored the entry are a
+//     majority by themselves. This proof needs no word from the others, which may be down.
+//
+// Both count a voter only with the incarnation that the configuration lists.
+
+// relay is the state of this extension. It is not stored: after a restart the witness asks the voters again.
+type relay struct {
+	stall stall
+	// voters has a record for each full voter that has answered this witness.
+	voters []relayed
+	// committedAtElection is the commit index that this witness had when it last became the leader.
+	committedAtElection raft.Index
+
+	// lacked is used on a full voter. It is the last entry that a Relay has added to the log.
+	lacked raft.Index
+}
+
+// stall is a period in which the witness keeps committed entries, and the leader allows it to discard no more.
+type stall struct {
+	keepFrom raft.Index
+	// pollAt is when the witness next asks the full voters what they have stored.
+	pollAt time.Duration
+	// recent is the commit index at the last poll, or at the start of the period.
+	recent raft.Index
+	// overdue is a commit index that is at least an election timeout old, so a voter that lacks it is not being served
+	// by the leader. It is 0 until the first poll, and the witness relays nothing before then.
+	overdue raft.Index
+}
+
+// relayed is a witness's record of one full voter.
+type relayed struct {
+	id raft.PeerID
+	// RelayReply is the voter's latest reply. Each reply replaces the last, because the voter may have lost its disk.
+	message.RelayReply
+	// sent is the last entry of the batch in flight. Only one batch is in flight at a time.
+	sent raft.Index
+	// ready is set if the voter has answered the last batch or poll.
+	ready bool
+}
+
+// The witness's side.
+
+// relays reports whether this member is a witness that may send a Relay. It must follow a leader, so that its term
+// deposes nobody whom the leader's would not.
+func (c *Core) relays() bool {
+	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
+		c.configuration().IsVoter(c.o.ID)
+}
+
+// watchStall runs with each heartbeat, which has told the witness to keep the entries from keepFrom on. While that
+// index stands still, the witness polls the full voters once in each election timeout.
+func (c *Core) watchStall(keepFrom raft.Index) {
+	s, commit := &c.relay.stall, c.box.Commit()
+	switch {
+	case !c.relays() || keepFrom > commit:
+		*s = stall{}
+	case keepFrom > s.keepFrom:
+		*s = stall{keepFrom: keepFrom, pollAt: c.now + c.o.ElectionTimeout, recent: commit}
+	case c.now >= s.pollAt:
+		s.pollAt, s.overdue, s.recent = c.now+c.o.ElectionTimeout, s.recent, commit
+		c.pollFullVoters()
+	}
+}
+
+// pollFullVoters asks each full voter what it has stored. The poll queues behind any batch in flight, so the answer
+// also shows whether that batch was lost.
+func (c *Core) pollFullVoters() {
+	conf, r := c.configuration(), &c.relay
+	r.voters = slices.DeleteFunc(r.voters, func(v relayed) bool { return !conf.IsVoter(v.id) })
+	for i := range r.voters {
+		r.voters[i].sent, r.voters[i].ready = 0, false
+	}
+	c.eachVoter(func(id raft.PeerID) {
+		switch {
+		case c.understands(id, envelope.Revision4):
+			c.sendRelay(id, c.tail.First()-1, nil)
+		case c.peerRevision(id) == nil:
+			// Followers don't talk to each other. Every release answers this message, and so reveals its revision.
+			addr, _ := c.Address(c.o.ID)
+			c.send(id, &message.AskMembers{Addr: addr})
+		}
+	})
+}
+
+func (c *Core) sendRelay(to raft.PeerID, prev raft.Index, entries []raft.Entry) {
+	term, _ := c.tail.TermAt(prev)
+	c.send(to, &message.Relay{Prev: raft.LogID{Term: term, Index: prev}, Entries: entries})
+}
+
+// relayedVoter returns the witness's record of a full voter, or nil.
+func (c *Core) relayedVoter(id raft.PeerID) *relayed {
+	if at := slices.IndexFunc(c.relay.voters, func(v relayed) bool { return v.id == id }); at >= 0 {
+		return &c.relay.voters[at]
+	}
+	return nil
+}
+
+// awaitsRelay reports whether the witness should send a voter its next batch now. A voter that is behind the
+// witness's first entry, or has lost its disk, needs a leader instead.
+func (c *Core) awaitsRelay(v *relayed) bool {
+	overdue := c.relay.stall.overdue
+	unserved := v.Stored < overdue || v.Stored == v.Lacked
+	return v.ready && overdue != 0 && unserved && c.relays() && c.understands(v.id, envelope.Revision4) &&
+		v.Stored+1 >= c.tail.First() && v.Stored < c.box.Commit() && c.configuration().Counts(v.id, v.Incarnation)
+}
+
+// relayEntries sends the batches that are due. A batch begins after the voter's commit index, where the logs match.
+func (c *Core) relayEntries() {
+	for i := range c.relay.voters {
+		if v := &c.relay.voters[i]; c.awaitsRelay(v) {
+			maxBytes := c.o.Replication.BatchBytes
+			if entries := c.tail.Entries(v.Stored+1, c.box.Commit(), maxBytes); entries != nil {
+				c.relayBatch(v.id, entries)
+			} else {
+				c.fetch(v.id, v.Stored+1, c.box.Commit(), maxBytes)
+			}
+		}
+	}
+}
+
+// relayBatch sends entries to a voter, if they are committed and the voter is waiting for them. Entries that were read
+// from the disk may be outdated by now.
+func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
+	v, last := c.relayedVoter(to), entries[len(entries)-1].Index
+	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.Stored+1 && last <= c.box.Commit() {
+		v.sent, v.ready = last, false
+		c.sendRelay(to, v.Stored, entries)
+	}
+}
+
+// onRelayReply records what a full voter has stored, and discards the entries that this proves droppable.
+func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
+	conf := c.configuration()
+	if !c.relays() || !conf.IsVoter(from) || b.Lacked > b.Stored {
+		return
+	}
+	v := c.relayedVoter(from)
+	if v == nil {
+		c.relay.voters = append(c.relay.voters, relayed{id: from})
+		v = c.relayedVoter(from)
+	}
+	v.RelayReply, v.ready = *b, b.Stored >= v.sent
+	c.noteCaughtUp(from, b.Incarnation, b.Lacked)
+	c.raiseDroppable(c.storedInEveryMajority(func(id raft.PeerID) raft.Index {
+		if v := c.relayedVoter(id); v != nil && conf.Counts(id, v.Incarnation) {
+			return v.Stored
+		}
+		return 0
+	}))
+}
+
+// noteCaughtUp is called when a full voter has stored entry i, which it lacked when i was already committed. That
+// makes i droppable, provided that the same data directory was a voter when i was committed. An entry of a joint
+// configuration proves nothing, because the new voters alone may have committed it.
+func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
+	then := c.tail.ConfigurationAt(i)
+	if i <= c.box.Commit() && !c.baseLost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
+		c.configuration().Counts(id, incarnation) {
+		c.raiseDroppable(i)
+	}
+}
+
+// noteRejection is called when a follower rejects this leader's entries, and has none of them after index hint. A
+// witness that leads remembers if the follower thus lacks an entry that was committed before the election.
+func (c *Core) noteRejection(p *follower, hint raft.Index) {
+	if i := c.relay.committedAtElection; hint < i {
+		p.lacked = i
+	}
+}
+
+// dropForCaughtUpFollowers discards the entries that this witness, as the leader, has supplied to a full voter.
+func (c *Core) dropForCaughtUpFollowers() {
+	for _, p := range c.peers() {
+		if p.lacked > c.droppable && p.Match >= p.lacked && c.voteStatus(p.ID) == counts {
+			c.noteCaughtUp(p.ID, p.Incarnation, p.lacked)
+		}
+	}
+}
+
+// The full voter's side.
+
+// onRelay stores the committed entries that a witness passes on, and reports how far the log is stored.
+func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
+	batch := &message.AppendEntries{Prev: b.Prev, Entries: b.Entries}
+	switch {
+	case !c.knownVoter(m.From):
+		c.dropMessage(m.From, "it passes on entries, but is not a voter of the group")
+		return
+	case c.o.Witness || !c.founded() || !c.wellFormed(batch):
+		return
+	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
+		return // the entries of another life ID may have the same terms and indexes
+	case c.contradicts(c.leader, batch):
+		c.dropMessage(m.From, "it passes on entries that contradict committed ones")
+		return
+	}
+	// A leader has all committed entries. A candidate's log must stay as its vote requests describe it.
+	if term, ok := c.tail.TermAt(b.Prev.Index); ok && term == b.Prev.Term && c.role != Leader && c.role != Candidate {
+		c.acceptRelayed(b)
+	}
+	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.box.Commit(), Lacked: c.relay.lacked})
+}
+
+// acceptRelayed appends and commits the entries of a Relay whose Prev is in the log.
+func (c *Core) acceptRelayed(b *message.Relay) {
+	firstNew := slices.IndexFunc(b.Entries, func(e raft.Entry) bool {
+		term, ok := c.tail.TermAt(e.Index)
+		return !ok || term != e.Term
+	})
+	accepted, err := c.accept(b.Entries)
+	if err != nil {
+		return
+	}
+	last := b.Prev.Index + raft.Index(accepted)
+	if firstNew >= 0 && firstNew < accepted {
+		c.relay.lacked = last
+	}
+	c.verified = max(c.verified, last)
+	c.learnCommit(last)
+	if c.role == PreCandidate && !c.electable() {
+		c.setRole(Follower, "", nil) // a relayed configuration bars this member from leading
+	}
+}

@@ -1,0 +1,84 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// cutLink loses all messages between two members.
+func (c *cluster) cutLink(x, y raft.PeerID) {
+	c.lose = func(m *raft.Message) bool { return m.From == x && m.To == y || m.From == y && m.To == x }
+}
+
+func TestRelayIsNoSignOfALeader(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	b, w := c.member("b"), c.member("w")
+	c.cutLink("a", "b")
+	a.commit("x")
+	c.pass(4 * testElection)
+
+	require.Equal(t, []string{"x"}, b.commands())
+	require.Equal(t, a.box.Commit(), w.droppable)
+	require.Empty(t, b.Core.leader)
+	require.Equal(t, a, c.leader())
+}
+
+func TestWitnessCountsNoVoterWithAnotherDataDirectory(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	w, listed := c.member("w"), c.member("b").incarnation()
+	c.cut("b")
+	a.commit("x")
+	x := a.box.Commit()
+	answer := func(incarnation uint64) {
+		w.onRelayReply("b", &message.RelayReply{Stored: x, Lacked: x, Incarnation: incarnation})
+	}
+
+	answer(listed + 1)
+	require.Less(t, w.droppable, x, "the lost disk may have been the one that committed the entry")
+	answer(listed)
+	require.Equal(t, x, w.droppable)
+}
+
+func TestWitnessDoesNotWaitForItsPriority(t *testing.T) {
+	voters := peersWithWitness("a", "b", "w")
+	voters[0].Priority, voters[1].Priority = 2, 1
+	c := newClusterWith(t, witnessByID, raft.Configuration{Voters: voters})
+	a, b := c.elect("a"), c.member("b")
+	c.pass(2 * testHeartbeat)
+	b.crash()
+	a.commit("x")
+	a.dies()
+	c.pass(testElection + testHeartbeat)
+
+	// The witness would wait two more election timeouts, one for each priority.
+	w := c.member("w")
+	w.noteRefusedCandidate("b")
+	require.True(t, w.electable())
+	require.Zero(t, w.priorityDelay())
+}
+
+func TestFullMemberInTheWitnessPlaceIsSentNoSnapshot(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	a.commit("x")
+	a.save()
+	w, offered := c.member("w"), false
+	c.lose = func(m *raft.Message) bool {
+		_, install := m.Body.(*message.InstallSnapshot)
+		offered = offered || install
+		return false
+	}
+
+	w.adjust = nil
+	w.wipe()
+	c.pass(3 * testElection)
+	require.False(t, offered)
+
+	w.adjust = witnessByID
+	w.wipe()
+	c.pass(3 * testElection)
+	require.True(t, offered, "a real witness is told to skip the compacted entries")
+}

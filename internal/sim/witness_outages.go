@@ -1,0 +1,130 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// In a seed with a witness, the liveness phase continues with two outages that must leave nothing on the witness. The
+// checks compare indexes and not bytes, so they don't depend on whether the seed can reach the witness's limit.
+
+// lacksRelay reports whether a member that starts now speaks protocol revision 3, which has witnesses but no relaying.
+// In a third of the seeds with a witness, each start may upgrade or downgrade a member.
+func (m *member) lacksRelay() bool {
+	c := m.c
+	if c.Script != nil {
+		return slices.Contains(c.withoutRelay, m.Index)
+	}
+	return c.swarm.Witnesses.On() && checkers.Mix(c.Seed^0x3e1a)%3 == 0 &&
+		checkers.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8^0x3e1a)%3 == 0
+}
+
+func (m *member) knowsRelay() bool { return m.revision >= envelope.Revision4 }
+
+// witnessOutages checks I79 in a group that has converged.
+func (c *Cluster) witnessOutages() {
+	for _, outage := range []func(witness *member, far []*member){c.cutOffFromLeader, c.failInTurn} {
+		if witness, far := c.farVoters(); len(far) > 0 {
+			outage(witness, far)
+			c.repair()
+			c.awaitAgreement()
+		}
+	}
+}
+
+// farVoters returns the witness, and as many followers among the full voters as the leader can do without. It returns
+// none unless the witness then has to keep entries for them, and all voters run.
+func (c *Cluster) farVoters() (witness *member, far []*member) {
+	l, conf := c.leader(), c.history.Members()
+	id := witnessAmong(conf.Voters)
+	gone := func(p raft.Peer) bool { return c.member(p.ID).gone }
+	if id == "" || l == nil || l.Witness || len(conf.Voters)%2 == 0 || slices.ContainsFunc(conf.Voters, gone) {
+		return nil, nil
+	}
+	for _, p := range conf.Voters {
+		if m := c.member(p.ID); m != l && !m.Witness && len(far) < len(conf.Voters)/2 {
+			far = append(far, m)
+		}
+	}
+	return c.member(id), far
+}
+
+// cutOffFromLeader cuts the links between the leader and the far voters, in one direction or both, or only for entries.
+// Writes must go on. If the witness and one of those voters know relaying, the witness must pass the writes on and
+// discard them, whatever release the leader runs.
+func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
+	l := c.leader()
+	kind := checkers.Mix(c.Seed^0xc07) % 4
+	for _, m := range far {
+		there, back := c.links[l.Index*len(c.members)+m.Index], c.links[m.Index*len(c.members)+l.Index]
+		there.dead = [lanes]bool{control: kind != 0, bulk: true, fetches: true}
+		if kind >= 2 {
+			back.dead = there.dead
+		}
+	}
+	written := c.commitOne()
+	relays := witness.knowsRelay() && slices.ContainsFunc(far, (*member).knowsRelay)
+	if relays {
+		c.awaitDroppable(witness, written, "the voters that the leader can't reach")
+	} else {
+		c.runUntil(c.now + 4*c.swarm.Election)
+	}
+	c.commitOne()
+	n := &c.report.Witnesses
+	n.Relayed += int(record.Bit(relays))
+	n.OldLeader += int(record.Bit(relays && !l.knowsRelay()))
+	n.OldWitness += int(record.Bit(!witness.knowsRelay()))
+	n.OldFollower += int(record.Bit(witness.knowsRelay() && !far[0].knowsRelay()))
+}
+
+// failInTurn commits a write while the far voters are down. Then the other full voters stop, and the far ones return.
+// The witness must supply them and discard the write, although no leader has seen it on enough voters.
+func (c *Cluster) failInTurn(witness *member, far []*member) {
+	if !c.suffice(func(m *member) bool { return m == witness || slices.Contains(far, m) }) {
+		return
+	}
+	for _, m := range far {
+		m.crash(false, never)
+	}
+	written := c.commitOne()
+	c.await("the witness knows that the write is committed", func() bool { return witness.Status.Committed >= written },
+		c.now+c.convergenceBound())
+	for _, m := range c.group() {
+		if m != witness {
+			m.crash(false, never)
+		}
+	}
+	c.runUntil(c.now + c.inFlightTime()) // the write must not reach the far voters from the stopped leader
+	for _, m := range far {
+		m.restartAfter(0)
+	}
+	c.commitOne()
+	if witness.knowsRelay() {
+		c.awaitDroppable(witness, written, "the voters that were down before the others")
+	}
+}
+
+// commitOne has a write acknowledged, and returns a commit index that covers it.
+func (c *Cluster) commitOne() raft.Index {
+	c.retryUntilAcked("a write is acknowledged during an outage", c.now+c.convergenceBound(), func() *op {
+		if l := c.leader(); l != nil {
+			return c.writeOne(l)
+		}
+		return nil
+	})
+	return c.history.Commit()
+}
+
+func (c *Cluster) awaitDroppable(witness *member, i raft.Index, whom string) {
+	ok := c.runWhile(func() bool { return witness.Status.Droppable < i }, c.now+c.convergenceBound())
+	c.check(ok, checkers.KeepsOnlyLacking, "m%d still keeps entry %d for %s%s", witness.Index, i, whom, c.summary())
+}
+
+func (c *Cluster) awaitAgreement() {
+	c.await("all members agree after an outage", func() bool { return c.allAgree() && !c.leader().Witness },
+		c.now+c.convergenceBound())
+}
