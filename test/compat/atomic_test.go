@@ -28,6 +28,7 @@ func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	g.verifyEffectsUnder(b) // the witness still runs release 7
 	g.restart(g.witness, g.new)
 	for _, m := range g.members {
+		m.expectedLine = "command=slip argument=true"
 		for path, want := range map[string]string{"/slips": "it has slipped", "/slips?panic=true": `"slip" would panic`} {
 			g.must("a slip", func(m *member) error {
 				if _, err := m.call("POST", path); err == nil || !strings.Contains(err.Error(), want) {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,9 @@ func buildVersions(t *testing.T, r release, kind string) (old, current version) 
 
 // process runs testdata/service.
 type process struct {
+	// expectedLine is a part of the log lines that the test provokes on purpose, or is empty.
+	expectedLine string
+
 	t              *testing.T
 	id, addr, http string
 	args           []string
@@ -90,7 +94,11 @@ func (p *process) start(v version) {
 	run := launch.Start(p.t, name, exec.Command(v.service, p.args...))
 	p.running = run
 	p.t.Cleanup(func() {
-		assert.Empty(p.t, misunderstood.FindAllString(run.Log(), 3), "in the log of %s", name)
+		lines := misunderstood.FindAllString(run.Log(), -1)
+		if p.expectedLine != "" {
+			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, p.expectedLine) })
+		}
+		assert.Empty(p.t, lines[:min(len(lines), 3)], "in the log of %s", name)
 	})
 }
 
