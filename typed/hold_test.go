@@ -3,6 +3,7 @@ package typed_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync/atomic"
@@ -99,6 +100,41 @@ func TestImportedGroupIsHeldUntilItsRelease(t *testing.T) {
 		require.NoError(t, typed.Release(ctx, trial))
 		require.EqualValues(t, 1, a.started.Load())
 	})
+}
+
+func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
+	for name, majorityHeld := range map[string]bool{"two are held": true, "one is held": false} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				production, a, network := newActingApp(), newActingApp(), transport.NewNetwork(1)
+				backup := pendingBackup(t, rafttest.New(t, 1, production.NewMachine, quiet), production)
+				peers := []raft.Peer{{ID: "odd", Addr: "odd:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
+				var members []*node.Node
+				for _, p := range peers {
+					var r io.Reader = bytes.NewReader(backup)
+					if (p.ID != "odd") == majorityHeld {
+						r = held(backup)
+					}
+					o := node.Options{ID: p.ID, Group: "copy", Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
+						StateMachine: a.NewMachine(), Logger: slog.New(slog.DiscardHandler)}
+					must(node.Import(o, must(snapshot.RenameExport(r, "", o.Group))))
+					n := must(node.Start(o))
+					t.Cleanup(func() {
+						require.NoError(t, n.Stop(context.Background()))
+						require.NoError(t, o.Transport.Close())
+					})
+					members = append(members, n)
+				}
+				time.Sleep(20 * time.Second)
+
+				must(members[1].Read(t.Context()))
+				require.Empty(t, members[0].Status().Leader)
+				require.NotEmpty(t, members[0].Status().MismatchedPeers)
+				require.Contains(t, fmt.Sprint(members[0].Health().Problems), "--hold")
+				require.Equal(t, majorityHeld, len(a.sent.events()) == 0)
+			})
+		})
+	}
 }
 
 func TestHoldOutlastsElectionsRestartsAndSnapshots(t *testing.T) {

@@ -44,6 +44,14 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
+// ImportedHeld is [Imported] for the backup of a held group, and has another origin. Holding a backup changes its state,
+// but not its position, so members that were given it with and without the hold would otherwise form one group.
+func ImportedHeld(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
+	first = Imported(first, backup)
+	first.Origin = first.Origin%math.MaxUint32 + 1 // the next number that is not 0
+	return first
+}
+
 // EmptyStart describes the initial snapshot of a group whose first entry has an index above 1. The snapshot contains
 // the empty state.
 func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {

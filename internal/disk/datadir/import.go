@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -92,10 +93,17 @@ func (d Dir) importInto(
 		}
 		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
 	}
+	imported := message.Imported
+	r, held, err := peekHeld(r)
+	if err != nil {
+		return meta, err
+	} else if held {
+		imported = message.ImportedHeld
+	}
 	// Members that join later install this snapshot, so it must not contain the old group's configuration.
 	var old raft.Configuration
 	r, err = snapshot.ReconfigureExport(r, func(backup raft.SnapshotMeta) raft.Configuration {
-		old, first = backup.Configuration, message.Imported(first, backup)
+		old, first = backup.Configuration, imported(first, backup)
 		return first
 	})
 	if err != nil {
@@ -112,6 +120,22 @@ func (d Dir) importInto(
 	}
 	meta.Configuration = old // return the backup's own metadata to the caller
 	return meta, d.importLog(s.Log, first, meta)
+}
+
+// peekHeld reports whether r has the backup of a held group, and returns a reader for the whole backup.
+func peekHeld(r io.Reader) (whole io.Reader, held bool, err error) {
+	// ReconfigureExport reads the manifest and no further. The snapshot's stream comes next.
+	var consumed bytes.Buffer
+	unchanged := func(backup raft.SnapshotMeta) raft.Configuration { return backup.Configuration }
+	if _, err := snapshot.ReconfigureExport(io.TeeReader(r, &consumed), unchanged); err != nil {
+		return nil, false, err
+	}
+	head, err := io.ReadAll(io.LimitReader(r, int64(format.TypedHeadBytes)))
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // the import reports a backup that is cut short
+		return nil, false, fmt.Errorf("read the backup: %w", err)
+	}
+	flags, _ := format.TypedFlags(head)
+	return io.MultiReader(&consumed, bytes.NewReader(head), r), flags&format.TypedHeld != 0, nil
 }
 
 // explainOpen rewords an error about existing data in the directory, so that it is not mistaken for an error about the

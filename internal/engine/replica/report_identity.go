@@ -16,8 +16,8 @@ func (l *loop) reportIdentity(c *core.Status) {
 	if slices.ContainsFunc(c.MismatchedPeers, isNew) {
 		log.Error("raft: these members belong to another group of the same name, and are ignored: one "+
 			"side was bootstrapped again, imported from a backup, or started with other Options.Peers or "+
-			"Options.Learners. Both sides keep their data. Decide which data is right; stop the members "+
-			"of the other side, move their directories away, and start them empty with BootstrapNever",
+			"Options.Learners, or only one side was imported with --hold. Both sides keep their data. Decide which data is right; stop the members "+
+			"of the other side, move their directories away, and start them empty with BootstrapNever, or repeat the right import",
 			"members", c.MismatchedPeers)
 	}
 	logged.mismatched = c.MismatchedPeers
