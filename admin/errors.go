@@ -20,7 +20,7 @@ var advice = []struct {
 	next  string
 }{
 	{bridge.ErrUndelivered, http.StatusConflict,
-		"remove the cause and repeat the request, or add discard-events=true (raftctl delete-group --discard-events)"},
+		"to give the events up, add discard-events=true (raftctl delete-group --discard-events); otherwise remove the cause and repeat the request"},
 	{raft.ErrFailed, http.StatusServiceUnavailable,
 		"use another member; remove the cause that /status names, and start this one again"},
 	{raft.ErrStopped, http.StatusServiceUnavailable, "use another member, or start this one again"},

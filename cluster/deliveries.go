@@ -31,6 +31,30 @@ const (
 // maxEndTimeouts bounds, in election timeouts, how long a group refuses commands for one such request.
 const maxEndTimeouts = 8
 
+// howToDiscard names the means to delete a group with its events.
+const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
+
+// mustAwaitDeliveries reports whether a group may only be deleted once its leader has confirmed that no event waits.
+//
+// A program without feeds has to be able to delete a group that is broken, or is led by release 7. But the group may run a
+// later program, with a delivery. So the leader is asked once, and only an answer that events wait stops the deletion.
+func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
+	if bridge.Find[bridge.Delivering](c.router.sample).MayDeliver() {
+		return true
+	}
+	if g.Phase != directory.Ready && g.Phase != directory.Found {
+		return false
+	}
+	limit := attemptTimeouts * c.timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/4) // leave most of the time for the deletion
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	waiting, _ := c.askToEnd(ctx, g, 0)
+	return waiting != ""
+}
+
 // endWhenDelivered returns nil once a group has ended with all its events delivered, or when another deletion or a
 // restore has got ahead of this one.
 func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
@@ -64,14 +88,14 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	if call, ok := errors.AsType[*raft.Error](failure); ok {
 		failure = call.Err // its outcome is not that of the deletion
 	}
+	const orDiscard = ", or delete the group with its events by " + howToDiscard
 	switch {
 	case tooOld:
-		waiting = "the group's leader runs release 7 of the library, which can't tell; finish the upgrade"
+		waiting = "the group's leader runs release 7 of the library, which can't tell; finish the upgrade" + orDiscard
 	case failure != nil:
-		waiting = fmt.Sprintf("the group does not answer (%v); repair it", failure)
+		waiting = fmt.Sprintf("the group does not answer (%v); repair it%s", failure, orDiscard)
 	}
-	err := fmt.Errorf("%w: %s, or delete the group with its events by Cluster.Discard or raftctl delete-group "+
-		"--discard-events", bridge.ErrUndelivered, waiting)
+	err := fmt.Errorf("%w: %s", bridge.ErrUndelivered, waiting)
 	if ended != nil {
 		err = fmt.Errorf("%w: %w", ended, err)
 	}
@@ -103,12 +127,15 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	await := func() (waiting string) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		return m.AwaitDeliveries(ctx)
+		return m.AwaitDeliveries(ctx, howToDiscard)
 	}
 	// The group takes commands during the first wait, because a receiver may need them to succeed. It takes none during
 	// the second, which busy writers would otherwise keep from ending.
 	await()
-	defer m.RefuseCommands()()
+	mayDeliver := m.MayDeliver()
+	if mayDeliver {
+		defer m.RefuseCommands()()
+	}
 	limited, cancel := context.WithTimeout(ctx, wait+c.timeout)
 	defer cancel()
 	barrier, err := n.Apply(limited, nil, node.NoForward()) // now all commands that were admitted are applied
@@ -122,8 +149,9 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
-	if !c.upgraded() {
-		return groupAnswer{}, nil // some replicas may not know the last entry, so the directory has to end the group
+	// The directory ends the group if no event can come in between, or if some replicas may not know the last entry.
+	if !mayDeliver || !c.upgraded() {
+		return groupAnswer{}, nil
 	}
 	// Another leader would have admitted commands, hence the term.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))

@@ -25,15 +25,22 @@ type billing struct {
 	delivered atomic.Int64
 }
 
-func newBilling(t *testing.T) *billing {
-	b, app := &billing{rig: newRig(t, 0)}, typed.New[tally]()
-	b.bill = typed.Command(app, "bill", func(s *tally, e raft.Entry, _ struct{}) (int, error) {
+func addBill(app *typed.App[tally]) *typed.CommandOf[struct{}, int] {
+	return typed.Command(app, "bill", func(s *tally, e raft.Entry, _ struct{}) (int, error) {
 		s.Sum++
 		s.Rings.Append(e, "", s.Sum)
 		return s.Sum, nil
 	})
-	feed := typed.Feed(app, "invoices", func(s *tally) *typed.Log[int] { return &s.Rings })
-	feed.Deliver("billing", func(_ context.Context, _ string, events []typed.Event[int]) error {
+}
+
+func addInvoices(app *typed.App[tally]) *typed.FeedOf[int] {
+	return typed.Feed(app, "invoices", func(s *tally) *typed.Log[int] { return &s.Rings })
+}
+
+func newBilling(t *testing.T) *billing {
+	b, app := &billing{rig: newRig(t, 0)}, typed.New[tally]()
+	b.bill = addBill(app)
+	addInvoices(app).Deliver("billing", func(_ context.Context, _ string, events []typed.Event[int]) error {
 		if time.Sleep(100 * time.Millisecond); b.down.Load() {
 			return errors.New("the receiver is down")
 		}
@@ -74,6 +81,71 @@ func TestDeleteWaitsForDeliveriesOrRefuses(t *testing.T) {
 		_, err = b.write()
 		require.ErrorIs(t, err, ErrNoGroup)
 	})
+}
+
+func TestDeleteOnAProcessWithoutTheDeliveryWaitsForIt(t *testing.T) {
+	slow.Test(t)
+	for name, hasFeed := range map[string]bool{"with the feed": true, "without the feed": false} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b, earlier := newBilling(t), typed.New[tally]()
+				b.down.Store(true)
+				_, err := b.write()
+				require.NoError(t, err)
+				if addBill(earlier); hasFeed {
+					addInvoices(earlier)
+				}
+				b.app = earlier
+				caller := b.start("n4")
+				b.eventually("n4 has joined", func() bool { return len(b.state("n4").Processes()) == 4 })
+
+				require.ErrorIs(t, caller.Delete(b.within(5*time.Second), "acme"), typed.ErrUndelivered)
+
+				b.down.Store(false)
+				require.NoError(t, caller.Delete(b.minute(), "acme"))
+				require.EqualValues(t, 1, b.delivered.Load())
+			})
+		})
+	}
+}
+
+func TestEventsOfARemovedDeliveryAreOnlyDiscarded(t *testing.T) {
+	slow.Test(t)
+	for name, hasFeed := range map[string]bool{"with the feed": true, "without the feed": false} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b, later := newBilling(t), typed.New[tally]()
+				b.down.Store(true)
+				_, err := b.write()
+				require.NoError(t, err)
+				time.Sleep(time.Second) // the leader records the delivery
+				if b.bill = addBill(later); hasFeed {
+					addInvoices(later)
+				}
+				b.app = later
+				ids := []raft.PeerID{"n1", "n2", "n3"}
+				for _, id := range ids {
+					n, _ := b.up[id].host.Group(b.up[id].dir.group("acme").ID)
+					_, err := n.Snapshot(b.minute()) // a program without the feed can't replay its receipts
+					require.NoError(t, err)
+				}
+				for _, id := range ids {
+					b.stop(id)
+				}
+				for _, id := range ids {
+					b.start(id)
+				}
+				_, err = b.write()
+				require.NoError(t, err)
+
+				err = b.up["n1"].Delete(b.within(10*time.Second), "acme")
+				require.ErrorIs(t, err, typed.ErrUndelivered)
+				require.ErrorContains(t, err, `2 of them for the deliveries ["billing"]`)
+				require.ErrorContains(t, err, "if they were removed on purpose, delete the group with its events by Cluster.Discard")
+				require.NoError(t, b.up["n1"].Discard(b.minute(), "acme"))
+			})
+		})
+	}
 }
 
 func TestDeleteUnderLoadLosesNoAcknowledgedEvent(t *testing.T) {

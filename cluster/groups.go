@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -165,9 +164,10 @@ func whyNotDeleted(g directory.Group) string {
 // processes return. The name can then be used for a new, empty group. If there is no such group,
 // that is no error.
 //
-// If the application has deliveries, Delete first lets them finish, and the group refuses some commands meanwhile. If
-// events still wait after a minute or when ctx ends, or the group can't tell, the error wraps [typed.ErrUndelivered],
-// and the group continues. [Cluster.Discard] deletes it anyway.
+// If the group has deliveries, Delete first lets them finish, and the group refuses some commands meanwhile. That
+// includes deliveries which the group has begun, and which this program does not have. If events still wait after a
+// minute or when ctx ends, or the application has a feed and the group can't tell, the error wraps
+// [typed.ErrUndelivered], and the group continues. [Cluster.Discard] deletes it anyway.
 //
 // Delete waits until ctx ends for the directory, and for a majority of the group. A group that
 // has none, or hangs, ends when every process that may have a replica has learned of the deletion,
@@ -177,12 +177,12 @@ func whyNotDeleted(g directory.Group) string {
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	outcome, err := c.delete(ctx, name, bridge.Find[bridge.Delivering](c.router.sample).Delivers())
+	outcome, err := c.delete(ctx, name, true)
 	return callError("delete", name, outcome, err)
 }
 
 // Discard is [Cluster.Delete] without the wait for deliveries: events that are not delivered yet are lost. Use it for
-// a copy that is held, or for a group whose receiver or whose majority is gone for good.
+// a copy that is held, or for a group whose delivery, receiver or majority is gone for good.
 func (c *Cluster) Discard(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -202,7 +202,7 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 	if g = c.dir.group(name); g.Phase == "" || g.Phase == directory.Restoring {
 		return raft.Committed, nil
 	}
-	if deliver {
+	if deliver && c.mustAwaitDeliveries(ctx, g) {
 		if outcome, err := c.endWhenDelivered(ctx, g); err != nil && wasStaged {
 			return raft.Unknown, err
 		} else if err != nil {

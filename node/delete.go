@@ -41,7 +41,7 @@ func (n *Node) DeleteGroup(ctx context.Context) error {
 // awaitDeliveries returns nil once this member has seen that no event of its group waits for a delivery.
 func (n *Node) awaitDeliveries(ctx context.Context) error {
 	m := bridge.Find[bridge.Delivering](n.opts.StateMachine)
-	if m == nil || !m.Delivers() || n.replica.Deleted() {
+	if m == nil || !m.MayDeliver() || n.replica.Deleted() {
 		return nil
 	}
 	if _, err := n.replica.Read(ctx, replica.ReadOptions{}); err != nil {
@@ -49,9 +49,8 @@ func (n *Node) awaitDeliveries(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, bridge.DeletionPatience)
 	defer cancel()
-	if waiting := m.AwaitDeliveries(ctx); waiting != "" {
-		return fmt.Errorf("%w: %s, or delete the group with its events by package placement or raftctl delete-group "+
-			"--discard-events", bridge.ErrUndelivered, waiting)
+	if waiting := m.AwaitDeliveries(ctx, "package placement or raftctl delete-group --discard-events"); waiting != "" {
+		return fmt.Errorf("%w: %s", bridge.ErrUndelivered, waiting)
 	}
 	return nil
 }

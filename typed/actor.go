@@ -22,6 +22,8 @@ type actor struct {
 	feeds    []*feed
 	readers  []readers // of each feed
 	backlogs []backlog // of each feed
+	// lacked is nil unless the state has recorded deliveries that this program does not have.
+	lacked atomic.Pointer[lackedDeliveries]
 	// refusing counts the deletions that wait for the deliveries, see RefuseCommands.
 	refusing atomic.Int32
 

@@ -28,6 +28,30 @@ type backlog struct {
 	appenders sync.Map
 }
 
+// lackedDeliveries describes the deliveries that a state has recorded, and that this member's program does not have.
+// Either an upgrade that adds them has not reached this member, or they were removed. The member can't tell which.
+type lackedDeliveries struct {
+	// names lists those for which events wait.
+	names   []string
+	waiting uint64
+}
+
+// add returns d with the deliveries of l that are not among known. d may be nil, and stays so if there are none.
+func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
+	for _, p := range l.deliveries {
+		if indexOfDelivery(known, p.name) >= 0 {
+			continue
+		}
+		if d == nil {
+			d = &lackedDeliveries{}
+		}
+		if events := l.count() - p.count; events > 0 {
+			d.names, d.waiting = append(d.names, p.name), d.waiting+events
+		}
+	}
+	return d
+}
+
 // noteAppends follows the command of an entry.
 func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	for i, f := range a.feeds {
@@ -44,9 +68,11 @@ func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 
 // feedsChanged follows a change of the state. The caller holds that for writing.
 func (a *actor) feedsChanged(state any) {
+	var lacked *lackedDeliveries
 	for i, f := range a.feeds {
 		l := f.log(state)
 		a.readers[i].notify(l)
+		lacked = lacked.add(l, f.deliveries)
 		var waiting uint64
 		var full *error
 		for _, d := range f.deliveries {
@@ -59,19 +85,26 @@ func (a *actor) feedsChanged(state any) {
 		a.backlogs[i].waiting.Store(waiting)
 		a.backlogs[i].full.Store(full)
 	}
+	for _, u := range a.app.logs {
+		l := u.in(state)
+		if !slices.ContainsFunc(a.feeds, func(f *feed) bool { return f.log(state) == l }) {
+			lacked = lacked.add(l, nil)
+		}
+	}
+	a.lacked.Store(lacked)
 }
 
-// cure says how events that wait get delivered.
-func (a *actor) cure() string {
-	if a.Held() {
-		return "release the group, which is held"
-	}
-	return "repair the receiver"
-}
+// releaseActs warns of releasing a held group only to get rid of its events.
+const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
-	return fmt.Errorf("%w: %d events of the feed %q wait for the delivery %q, and there is no room for more; %s, or make "+
-		"room with a command that only calls Log.SetLimit", raft.ErrBusy, events, f.name, delivery, a.cure())
+	const makeRoom = "make room with a command that only calls Log.SetLimit"
+	cure := "repair the receiver, or " + makeRoom
+	if a.Held() {
+		cure = "the group is held, so " + makeRoom + "; " + releaseActs
+	}
+	return fmt.Errorf("%w: %d events of the feed %q wait for the delivery %q, and there is no room for more; %s",
+		raft.ErrBusy, events, f.name, delivery, cure)
 }
 
 // admit returns why the leader takes no such command now.
@@ -93,21 +126,22 @@ func (m *machine) admit(c *envelope) error {
 	return nil
 }
 
-// Delivers implements bridge.Delivering.
-func (a *actor) Delivers() bool {
-	return slices.ContainsFunc(a.feeds, func(f *feed) bool { return len(f.deliveries) > 0 })
-}
+// MayDeliver implements bridge.Delivering.
+func (a *actor) MayDeliver() bool { return len(a.feeds) > 0 || a.lacked.Load() != nil }
 
 // Undelivered implements bridge.Delivering.
 func (a *actor) Undelivered() (events uint64) {
 	for i := range a.backlogs {
 		events += a.backlogs[i].waiting.Load()
 	}
+	if lacked := a.lacked.Load(); lacked != nil {
+		events += lacked.waiting
+	}
 	return events
 }
 
 // AwaitDeliveries implements bridge.Delivering.
-func (m *machine) AwaitDeliveries(ctx context.Context) (waiting string) {
+func (m *machine) AwaitDeliveries(ctx context.Context, discard string) (waiting string) {
 	for {
 		changed := m.NextChange()
 		events := m.Undelivered()
@@ -115,13 +149,25 @@ func (m *machine) AwaitDeliveries(ctx context.Context) (waiting string) {
 			return ""
 		}
 		if m.Held() || ctx.Err() != nil {
-			return fmt.Sprintf("%d events wait; %s", events, m.cure())
+			return m.explainWaiting(events, "delete the group with its events by "+discard)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
 	}
+}
+
+// explainWaiting says why events keep a group from being deleted, and what to do.
+func (m *machine) explainWaiting(events uint64, discard string) string {
+	switch lacked := m.lacked.Load(); {
+	case m.Held():
+		return fmt.Sprintf("%d events wait, and the group is held; if it is a copy, %s; %s", events, discard, releaseActs)
+	case lacked != nil && lacked.waiting > 0:
+		return fmt.Sprintf("%d events wait, %d of them for the deliveries %q, which the program of %s does not have; finish "+
+			"the upgrade that adds them, or, if they were removed on purpose, %s", events, lacked.waiting, lacked.names, m.id, discard)
+	}
+	return fmt.Sprintf("%d events wait; repair the receiver, or %s", events, discard)
 }
 
 // RefuseCommands implements bridge.Delivering.

@@ -140,6 +140,12 @@ func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
 	if err != nil || v.best().Undelivered == 0 {
 		return nil // the plan explains why no replica answers
 	}
-	return failed(fmt.Errorf("%d events of the group %s are not delivered yet", v.best().Undelivered, id),
-		"stop its writers and repeat the command, or add --discard-events to lose them")
+	next := "stop its writers, let its deliveries finish and repeat the command, or add --discard-events to lose the " +
+		"events, as you must if their delivery was removed from the program"
+	isHeld := func(f adminjson.Finding) bool { return f.Kind == bridge.HeldWarning }
+	if h := v.best().Health; h != nil && slices.ContainsFunc(h.Warnings, isHeld) {
+		next = "the group is held; if it is a copy, add --discard-events; a release would deliver the events and ring " +
+			"overdue alarms, even if the original group has done so already"
+	}
+	return failed(fmt.Errorf("%d events of the group %s are not delivered yet", v.best().Undelivered, id), next)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	store "github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -94,7 +96,8 @@ func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
 		require.Equal(t, map[string]int{"a": 3}, o.started)
 		require.Contains(t, ctl(t, 0, "members", "--check"), "the group is held")
 
-		require.Contains(t, ctl(t, exitFailed, "delete-group", "d", "--yes"), "release the group, which is held")
+		require.Regexp(t, "the group is held; if it is a copy, .*--discard-events; a release would deliver",
+			ctl(t, exitFailed, "delete-group", "d", "--yes"))
 		ctl(t, 0, "delete-group", "d", "--discard-events", "--yes")
 		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "Released group b")
 		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "nothing to do")
@@ -158,6 +161,17 @@ func TestGroupOfHostsIsNotDeletedWithUndeliveredEvents(t *testing.T) {
 		err = n.DeleteGroup(t.Context())
 		require.ErrorIs(t, err, typed.ErrUndelivered)
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+
+		var plain bytes.Buffer
+		_, err = n.Backup(t.Context(), &plain)
+		require.NoError(t, err)
+		held, err := store.HoldExport(&plain)
+		require.NoError(t, err)
+		require.NoError(t, n.Restore(t.Context(), held))
+		const advice = "the group is held; if it is a copy, .*--discard-events; a release would deliver"
+		require.Regexp(t, advice, n.DeleteGroup(t.Context()).Error())
+		require.Regexp(t, advice, ctl(t, exitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"))
+		require.NoError(t, typed.Release(t.Context(), n))
 
 		o.repair()
 		require.NoError(t, n.DeleteGroup(t.Context()))

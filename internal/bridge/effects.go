@@ -38,14 +38,15 @@ const DeletionPatience = time.Minute
 
 // Delivering is a state machine that may deliver events. Only AwaitDeliveries waits for anything.
 type Delivering interface {
-	// Delivers reports whether the program has any delivery.
-	Delivers() bool
+	// MayDeliver reports whether the program has a feed, or the applied state has recorded a delivery. A feed is enough,
+	// because another member's program may have a delivery for it.
+	MayDeliver() bool
 	// Undelivered returns how many events wait in the state that this member has applied. An event counts once for each
-	// delivery that has yet to send it.
+	// delivery that has yet to send it, even if only the state knows that delivery, and this member's program does not.
 	Undelivered() uint64
 	// AwaitDeliveries returns an empty text once no event waits in that state. If the group is held, or ctx ends first,
-	// the text says how many do, and what to do about it.
-	AwaitDeliveries(ctx context.Context) (waiting string)
+	// the text says how many do, and what to do about it. discard names the means to delete a group with its events.
+	AwaitDeliveries(ctx context.Context, discard string) (waiting string)
 	// RefuseCommands has the member refuse all commands that could append events, until reopen is called.
 	RefuseCommands() (reopen func())
 }
