@@ -28,10 +28,17 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// note is the state of each group of a [site].
-type note struct {
-	Text string
-	Sent typed.Log[string] // see outbox
+// note is the state of each group of a [site]. It must have no typed.Log: the cleaning of that would wait for the lock
+// of a command that hangs, and virtual time stands still while a goroutine waits for a lock.
+type note struct{ Text string }
+
+// program starts a process of a cluster.
+type program func(context.Context, node.HostOptions, cluster.Options) (*cluster.Cluster, error)
+
+func programOf[S any](app *typed.App[S]) program {
+	return func(ctx context.Context, h node.HostOptions, o cluster.Options) (*cluster.Cluster, error) {
+		return cluster.Start(ctx, h, app, o)
+	}
 }
 
 var (
@@ -47,7 +54,7 @@ var (
 // site is a cluster that waits for raftctl bootstrap. RAFTCTL_ADDR names its first process alone.
 type site struct {
 	t        *testing.T
-	app      *typed.App[note]
+	program  program
 	net      *transport.Network
 	top      string
 	ids      []raft.PeerID
@@ -62,7 +69,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, replicas int, ids ...raft.PeerID) *site {
-	return &site{t: t, app: noteApp, net: transport.NewNetwork(1), top: t.TempDir(), ids: ids, replicas: replicas,
+	return &site{t: t, program: programOf(noteApp), net: transport.NewNetwork(1), top: t.TempDir(), ids: ids, replicas: replicas,
 		cluster: "shop", up: map[raft.PeerID]*cluster.Cluster{}, stops: map[raft.PeerID]func(){}}
 }
 
@@ -80,7 +87,7 @@ func (s *site) start(ids ...raft.PeerID) *site {
 		for _, seed := range s.ids[:s.replicas] {
 			o.Seeds = append(o.Seeds, peerOf(seed).Addr)
 		}
-		c, err := cluster.Start(s.t.Context(), h, s.app, o)
+		c, err := s.program(s.t.Context(), h, o)
 		require.NoError(s.t, err)
 		s.up[id], s.stops[id] = c, sync.OnceFunc(func() {
 			require.NoError(s.t, c.Stop(context.Background()))

@@ -21,9 +21,11 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
+type mail struct{ Sent typed.Log[string] }
+
 // outbox is a program that delivers each note, and has background work.
 type outbox struct {
-	app   *typed.App[note]
+	app   *typed.App[mail]
 	write *typed.CommandOf[string, bool]
 
 	mu   sync.Mutex
@@ -33,12 +35,12 @@ type outbox struct {
 }
 
 func newOutbox() *outbox {
-	o := &outbox{app: typed.New[note](), down: true, sent: map[string]int{}, started: map[string]int{}}
-	o.write = typed.Command(o.app, "write", func(n *note, e raft.Entry, s string) (bool, error) {
+	o := &outbox{app: typed.New[mail](), down: true, sent: map[string]int{}, started: map[string]int{}}
+	o.write = typed.Command(o.app, "write", func(n *mail, e raft.Entry, s string) (bool, error) {
 		n.Sent.Append(e, "", s)
 		return true, nil
 	})
-	feed := typed.Feed(o.app, "sent", func(n *note) *typed.Log[string] { return &n.Sent })
+	feed := typed.Feed(o.app, "sent", func(n *mail) *typed.Log[string] { return &n.Sent })
 	feed.Deliver("mail", func(_ context.Context, group string, events []typed.Event[string]) error {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -75,7 +77,7 @@ func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		o, s := newOutbox(), newSite(t, 3, "n1", "n2", "n3")
-		s.app, s.virtual = o.app, true
+		s.program, s.virtual = programOf(o.app), true
 		s.start(s.ids...).fill()
 		ctl(t, 0, "create-group", "a")
 		_, err := o.write.Do(s.patience(), s.up["n1"].Group("a"), "invoice")
