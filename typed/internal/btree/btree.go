@@ -1,7 +1,7 @@
 // Package btree is the B+ tree of typed.Map. It copies on write, so a snapshot takes constant time.
 //
-// It is not generic, so that a program compiles it once. And it is not another module's, because a
-// program that imports package typed depends on no more modules than one that imports node.
+// The tree is not generic, so that a program compiles it only once. It is implemented here rather than imported, so
+// that package typed depends on no more modules than package node.
 package btree
 
 import (
@@ -11,19 +11,21 @@ import (
 	"sync/atomic"
 )
 
-// A node other than the root has minItems to maxItems. A full one takes 3 kB, which the first
-// change after a snapshot copies for each level.
+// Every node except the root has between minItems and maxItems items. A full node takes 3 kB, and the first change
+// after a snapshot copies one node on each level.
 const minItems, maxItems = 16, 63
 
-// Tree is an ordered map. The zero value is empty. Set and Delete need exclusive access; the other
-// methods may run concurrently. Nobody may change a value that the tree has got.
+// Tree is an ordered map. The zero value is empty. Set and Delete need exclusive access; the other methods may run
+// concurrently. A value must not be modified once it is stored in the tree.
 type Tree struct {
 	Snapshot
-	generation uint64 // nodes of earlier ones may be in a snapshot, and are never changed
+	// generation is the generation of the nodes that may be modified in place. Older nodes may be shared with a
+	// snapshot or an iteration, and are copied first.
+	generation uint64
 
 	frozen atomic.Bool  // Freeze was called in this generation
 	ranged atomic.Bool  // a range has begun in this generation
-	ranges atomic.Int64 // that have not ended
+	ranges atomic.Int64 // number of Range calls in progress
 
 	// journal records each change of an entry. It is nil unless the changes may have to be undone.
 	journal *Journal
@@ -40,8 +42,8 @@ type node struct {
 	items      []item // sorted
 }
 
-// item is an entry in a leaf, or else a child with a lower bound of its keys. The first item of an
-// inner node has the bound of that node.
+// item is an element of a node. In a leaf it is a key and its value. In an inner node it is a child and a lower bound
+// of the child's keys. The first item of an inner node has the same bound as the node itself.
 type item struct {
 	key   string
 	value []byte
@@ -50,7 +52,8 @@ type item struct {
 
 func (n *node) isLeaf() bool { return len(n.items) == 0 || n.items[0].child == nil }
 
-// find returns where a key is or would be inserted, or else which child is responsible for it.
+// find returns the index at which a leaf has or would insert the key. For an inner node it returns the index of the
+// child that covers the key.
 func (n *node) find(key string) (i int, found bool) {
 	i, found = slices.BinarySearchFunc(n.items, key, func(it item, key string) int {
 		return strings.Compare(it.key, key)
@@ -82,10 +85,10 @@ func (s Snapshot) Get(key string) (value []byte, ok bool) {
 // Entry is an entry of a [Snapshot].
 type Entry struct{ item *item }
 
-// Key returns its key.
+// Key returns the entry's key.
 func (e Entry) Key() string { return e.item.key }
 
-// Value returns its value.
+// Value returns the entry's value.
 func (e Entry) Value() []byte { return e.item.value }
 
 // Entries yields all entries in ascending order.
@@ -123,9 +126,9 @@ func (t *Tree) Freeze() Snapshot {
 	return t.Snapshot
 }
 
-// Range yields the entries from a key on in ascending order, or else those before it in descending
-// order. Yield may change the tree. It is given the keys that were there at the start and still
-// are, with their present values.
+// Range yields the entries from key onward in ascending order or, if descending is set, the entries before key in
+// descending order. The yield function may modify the tree. Range visits the keys that existed when it was called and
+// have not been deleted since, with their current values.
 func (t *Tree) Range(key string, descending bool, yield func(key string, value []byte) bool) {
 	root := t.root
 	if root == nil {
@@ -148,7 +151,8 @@ func (t *Tree) Range(key string, descending bool, yield func(key string, value [
 	}
 }
 
-// beginChange makes the root one that nobody else reads.
+// beginChange makes the root safe to modify. It starts a new generation if a snapshot or a running Range shares the
+// current nodes.
 func (t *Tree) beginChange() {
 	if t.frozen.Load() || t.ranges.Load() > 0 && t.ranged.Load() {
 		t.generation++
@@ -163,7 +167,7 @@ func (t *Tree) beginChange() {
 
 func (t *Tree) newNode(items []item) *node { return &node{t.generation, slices.Clone(items)} }
 
-// own replaces a node by a copy, unless it may be changed.
+// own makes *n safe to modify, by replacing it with a copy if it belongs to an earlier generation.
 func (t *Tree) own(n **node) *node {
 	if (*n).generation != t.generation {
 		*n = t.newNode((*n).items)
@@ -229,7 +233,7 @@ func (t *Tree) delete(n *node, key string) {
 	if t.delete(child, key); len(child.items) >= minItems {
 		return
 	}
-	i = max(i-1, 0) // merge it with a neighbor
+	i = max(i-1, 0) // merge the underfull child with a neighbor
 	left := t.own(&n.items[i].child)
 	left.items = append(left.items, n.items[i+1].child.items...)
 	n.items = slices.Delete(n.items, i+1, i+2)

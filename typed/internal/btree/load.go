@@ -5,11 +5,12 @@ import "container/heap"
 // loadedItems is how many items a loaded node gets at most. That leaves room for changes.
 const loadedItems = 48
 
-// Loader makes a tree of many entries. They may come in any order. If that is a few ascending runs,
-// as in a snapshot, the time is linear, and each node is allocated once.
+// Loader builds a tree from many entries, which may be added in any order. If they form a few ascending runs, as in a
+// snapshot, building takes linear time. Each node is allocated once.
 type Loader struct {
 	items []item
-	runs  []int // where each begins, but the first
+	// runs holds the index in items at which each ascending run after the first begins.
+	runs []int
 }
 
 // NewLoader returns a loader with room for n entries.
@@ -65,7 +66,7 @@ func nodesOf(n int, fill func([]item)) []item {
 	return level
 }
 
-// runs is a heap of ascending runs, of which none is empty.
+// runs is a heap of non-empty ascending runs, ordered by their first keys.
 type runs [][]item
 
 // take removes the item with the least key.

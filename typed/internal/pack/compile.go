@@ -9,31 +9,42 @@ import (
 	"time"
 )
 
-// Type is a Go type whose values survive encoding.
+// Type is the compiled description of a Go type whose values survive encoding and decoding.
 type Type struct {
-	form      form
-	key, elem *Type        // of a map or table; elem also of a list or a pointer
-	fields    []field      // of a struct, sorted by name
-	own       ownType      // of formBinary
-	lost      []field      // of formBinary: those that its inherited methods don't reach
-	inert     bool         // its values have nothing that [Type.Inspect] looks for
-	flat      bool         // its values refer to nothing that can change
-	goMap     reflect.Type // of a table: the Go map that is written alike
+	form form
+	// key and elem are the key and element types of a map or table. Lists and pointers have only elem.
+	key, elem *Type
+	// fields holds the stored fields of a struct, sorted by name.
+	fields []field
+	// own describes the behavior of the marshaling methods, for formBinary.
+	own ownType
+	// lost lists the fields of a formBinary struct that its inherited marshaling methods can't reach.
+	lost []field
+	// inert is true if values contain nothing that [Type.Inspect] checks, so that it can skip them.
+	inert bool
+	// flat is true if values refer to no mutable memory, so that a shallow copy is a full copy.
+	flat bool
+	// goMap is, for a table, the Go map type that has the same encoding.
+	goMap reflect.Type
 
-	// Only of what Compile returns:
-	name   string
-	rules  Rules
-	trusts bool // see ReadsBack
-	zeros  bool // see WriteZeros
+	// The remaining fields are set only on the root Type, which Compile returns.
+	name  string
+	rules Rules
+	// callsUserCode is true if a part of the type marshals itself, so that decoding may fail. See ReadsBack.
+	callsUserCode bool
+	// zeros is set by WriteZeros.
+	zeros bool
 
-	wrapsTimes bool // see SetLocalTimes
+	// wrapsTimes is true if the type contains a wrapper around time.Time. See SetLocalTimes.
+	wrapsTimes bool
 
-	copy func(to, from any) error // through its codec, see SetCodec
+	// copy encodes from and decodes the result into to, with the codec that was passed to SetCodec.
+	copy func(to, from any) error
 }
 
-// ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if
-// a part of the type marshals itself.
-func (t *Type) ReadsBack() bool { return !t.trusts }
+// ReadsBack reports whether every encoding that [Type.Append] writes is certain to decode. It is not if a part of the
+// type marshals itself.
+func (t *Type) ReadsBack() bool { return !t.callsUserCode }
 
 // form says how the values of a type are written.
 type form uint8
@@ -47,7 +58,7 @@ const (
 	formString
 	formBytes
 	formTime
-	formBinary // by the type's own methods
+	formBinary // encoded by the type's own marshaling methods
 	formPointer
 	formList
 	formMap
@@ -57,23 +68,26 @@ const (
 
 type field struct {
 	name, goName string
-	index        []int // through embedded structs
-	typ          *Type
-	unshared     bool // by its tag, or that of a struct through which it is embedded
+	// index is the path for reflect.Value.FieldByIndex, which may lead through embedded structs.
+	index []int
+	typ   *Type
+	// unshared is true if the field, or an embedded struct that contains it, is tagged "unshared".
+	unshared bool
 }
 
 // Rules say what a type is used for.
 type Rules struct {
-	// Lasting values are changed between encodings, so it matters whether their parts are shared.
+	// Lasting is set for long-lived values, such as a state machine's state. They are modified between encodings, so it
+	// matters whether their parts share memory.
 	Lasting bool
-	// Foreign values are written by another codec, which is trusted with the types that have methods
-	// for one, and with its own tags. Their Type can't encode or decode.
+	// Foreign is set if another codec encodes the values. That codec is trusted to handle its own struct tags and the
+	// types that have marshaling methods. The resulting Type can't encode or decode.
 	Foreign bool
 	// Tables allows a [Table] as the value, and as a field of its structs.
 	Tables bool
 }
 
-// Compile returns how values of t are written, or what would not survive that, and what to do.
+// Compile analyzes t. If a part of t would not survive encoding, the error names that part and says how to fix it.
 func Compile(t reflect.Type, r Rules) (*Type, error) {
 	c, at := newCompiler(r), placeOf(t)
 	compiled, err := c.compile(t, at)
@@ -86,33 +100,37 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 	if err != nil {
 		return nil, err
 	}
-	compiled.name, compiled.rules, compiled.trusts = at.path, r, c.trusts
+	compiled.name, compiled.rules, compiled.callsUserCode = at.path, r, c.callsUserCode
 	compiled.wrapsTimes = c.wrapsTimes
 	return compiled, nil
 }
 
 type compiler struct {
 	Rules
-	types   map[reflect.Type]*Type // the structs, and the named types that are being compiled
-	uses    []use
-	trusts  bool // a type marshals itself
-	shallow bool // such a type is not looked at
+	// types caches all struct types, and the other named types while they are being compiled, which ends recursion.
+	types map[reflect.Type]*Type
+	uses  []use
+	// callsUserCode is set once a type that marshals itself has been found.
+	callsUserCode bool
+	// shallow skips the analysis of types that marshal themselves, and of the values of tables.
+	shallow bool
 
-	wrapsTimes bool // such a type is a time
+	// wrapsTimes is set once a wrapper around time.Time has been found.
+	wrapsTimes bool
 }
 
 func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[reflect.Type]*Type{}} }
 
-// place is where a type is declared.
+// place is a position within the root type. Errors name it by its path, such as "State.Users[]".
 type place struct {
 	path     string
-	pointer  bool // it is what a pointer points to
-	unshared bool // by the tag of its field
+	pointer  bool // the value is reached through a pointer
+	unshared bool // the enclosing field is tagged "unshared"
 }
 
 func placeOf(t reflect.Type) place { return place{path: cmp.Or(t.Name(), t.String())} }
 
-// use is a place that holds a struct.
+// use records a place at which a struct type occurs, for checkSharing.
 type use struct {
 	place
 	typ reflect.Type
@@ -172,7 +190,8 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		c.types[t] = p
 	} else if t.Name() != "" {
 		c.types[t] = p
-		defer delete(c.types, t) // in another field it is another use of what it holds
+		// Compile t again wherever else it occurs, so that c.uses records the structs in it for each place.
+		defer delete(c.types, t)
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -212,11 +231,11 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 type Tag struct {
 	// Name is the name under which the field is stored. It is empty if that is the field's own name.
 	Name string
-	// Unshared promises that the field shares no memory that a command changes.
+	// Unshared declares that the field shares no memory that a command modifies.
 	Unshared bool
 	// Small allows an atomic application to copy the field before each command.
 	Small bool
-	// Unknown is an option other than those two, if the tag has any.
+	// Unknown is the first option other than "unshared" and "small", if the tag has any.
 	Unknown string
 }
 
@@ -237,7 +256,7 @@ func TagOf(f reflect.StructField) Tag {
 	return tag
 }
 
-// addFields adds the fields of t, which is p itself or embedded in it.
+// addFields adds the fields of the struct t to p. Either p describes t, or t is embedded at the index path outer.
 func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) error {
 	for f := range t.Fields() {
 		if c.skips(f) {
@@ -289,7 +308,7 @@ func (c *compiler) skips(f reflect.StructField) bool {
 		c.Foreign && strings.Contains(string(f.Tag), `:"-"`)
 }
 
-// unstableKey returns the part of a map's key that may not be equal to itself after decoding.
+// unstableKey returns a part of the map key type t that may compare unequal after a round trip, or nil if none can.
 func (c *compiler) unstableKey(t reflect.Type) reflect.Type {
 	switch k := t.Kind(); {
 	case t == timeType, k == reflect.Pointer, k == reflect.Float32, k == reflect.Float64:
@@ -310,8 +329,8 @@ func (c *compiler) unstableKey(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// checkSharing refuses a pointer that may well point to something that is also reached in another
-// way, as in a list with an index.
+// checkSharing rejects a pointer to a struct type that also occurs elsewhere, as in a list with an index. Both places
+// may refer to the same struct, and decoding would turn it into two.
 func (c *compiler) checkSharing() error {
 	for i, a := range c.uses {
 		for j, b := range c.uses {

@@ -1,12 +1,11 @@
 // Package pack is the default codec of package typed: MessagePack, in the layout of go-msgpack,
 // which other programs can use to read it.
 //
-// [Compile] looks at a type once, and refuses it if a value could come back changed. What it
-// returns writes the one encoding that a value has, and reads it back exactly.
+// [Compile] analyzes a type once, and rejects it if encoding and decoding could change a value. The resulting [Type]
+// writes a canonical encoding of each value, and reads it back exactly.
 //
-// The library uses go-msgpack for its own types, but can't for those of users. Its decoder (v2.1.5)
-// reuses one variable for all the structs in a map, also with MapValueReset, so they come back
-// sharing their slices and pointers. Its omitempty turns an empty map into nil, and without that no
-// release could add a field. And digests must not depend on the version of a module that a program
-// is built with.
+// The library uses go-msgpack for its own types, but can't use it for users' types. Its decoder (v2.1.5) reuses one
+// variable for all the structs in a map, even with MapValueReset, so the decoded structs share their slices and
+// pointers. Its omitempty turns an empty map into nil, and without omitempty no release could add a field. Finally,
+// digests must not depend on the version of a module that a program is built with.
 package pack

@@ -12,24 +12,26 @@ import (
 	"sort"
 )
 
-// Draft is a value on its way to being encoded. It no longer depends on that value, and has taken
-// as little time as that allows. Its methods do the rest, one call at a time:
+// Draft is a partly encoded copy of a value. It is made as quickly as possible, and is independent of the original,
+// which may then change. Its methods finish the encoding, and must not be called concurrently. The following work is
+// deferred to them:
 //
-//   - A [Table] was only frozen, and a large [Pinner] pinned.
-//   - A large map is not sorted yet.
-//   - The keys and elements of a large map or slice were only copied, if they are flat. Any others
-//     were encoded, which is the fastest way to copy all that they refer to.
+//   - Encoding a [Table] or a large [Pinner], of which the draft has only a snapshot.
+//   - Sorting a large map.
+//   - Encoding the keys and elements of a large map or slice, if a shallow copy captures them. Other elements are
+//     encoded at once, which is the fastest way to copy everything that they refer to.
 type Draft struct {
 	piece
-	typ    *Type
-	zeros  Zeros
-	copies map[collection]reflect.Value // of the elements that are flat, but not inert
+	typ   *Type
+	zeros Zeros
+	// copies holds the copied elements of large collections that [Draft.Inspect] has to check.
+	copies map[collection]reflect.Value
 }
 
-// piece is an encoding with holes.
+// piece is a partial encoding. Its holes mark where deferred parts will be inserted.
 type piece struct {
 	b     []byte
-	holes []hole // in order
+	holes []hole // sorted by offset
 }
 
 // hole is a part of an encoding that is written later.
@@ -50,11 +52,13 @@ func collectionOf(t *Type, v reflect.Value) collection {
 }
 
 const (
-	large      = 128      // elements, from which on a hole saves more than it costs
-	chunkBytes = 64 << 10 // that are written or read at once
+	// large is the number of elements from which deferring a collection's encoding saves more than it costs.
+	large = 128
+	// chunkBytes is how many bytes are written or read at once.
+	chunkBytes = 64 << 10
 )
 
-// Draft begins to encode what v points to. The result has the bytes of [Type.AppendWith].
+// Draft starts encoding the value that v points to. The finished bytes equal those of [Type.AppendWith].
 func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 	d, w := &Draft{typ: t, zeros: z, copies: map[collection]reflect.Value{}}, t.newWriter(z)
 	w.draft = d
@@ -63,11 +67,11 @@ func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 	return d, w.err
 }
 
-// Finished returns the draft of what another codec has encoded.
+// Finished wraps a complete encoding, produced by another codec, in a Draft.
 func Finished(b []byte) *Draft { return &Draft{piece: piece{b: b}, typ: &Type{}} }
 
-// Inspect is [Type.Inspect] for all of the value that was drafted, which has not changed since. It
-// leaves to [Inspection.Losses] what it can find in the draft's copies.
+// Inspect is like [Type.Inspect] without a limit. v must point to the drafted value, which must not have changed since.
+// Elements that the draft has copied are checked later, by [Inspection.Losses].
 func (d *Draft) Inspect(v any) *Inspection { return d.typ.inspect(v, math.MaxInt, d.copies) }
 
 // Save writes the encoding, in chunks.
@@ -95,8 +99,8 @@ func (d *Draft) finish(ctx context.Context, skipTables bool, out func([]byte) er
 	return w.err
 }
 
-// Check is [Type.Check] for a lasting value. It leaves out the tables, which have checked each of
-// their values, and could take much memory.
+// Check is like [Type.Check] for a value compiled with [Rules.Lasting]. It skips the tables, because they check each
+// value when it is stored, and decoding them could take much memory.
 func (d *Draft) Check(ctx context.Context, v any) error {
 	return d.read(ctx, true, func(r reader) error { return d.typ.decode(r, v) })
 }
@@ -106,7 +110,7 @@ func (o *Outline) CheckDraft(ctx context.Context, name []byte, d *Draft) error {
 	return d.read(ctx, false, func(r reader) error { return o.checkNamed(name, r) })
 }
 
-// read lets f read the encoding while it is written.
+// read calls f with a reader that produces the finished encoding on demand, in chunks.
 func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error) error {
 	if len(d.holes) == 0 {
 		return f(reader{b: d.b})
@@ -125,11 +129,11 @@ func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error)
 	return f(reader{src: &src})
 }
 
-// chunks is a reader of what next returns.
+// chunks is an io.Reader over the byte slices that next returns.
 type chunks struct {
 	next func() ([]byte, bool)
 	rest []byte
-	err  error // why there are no more
+	err  error // the error that ended the encoding, if any
 }
 
 func (c *chunks) Read(p []byte) (int, error) {
@@ -145,10 +149,10 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// later leaves a hole in a draft.
+// later leaves a hole at the current offset of a draft. fill writes the missing bytes when the draft is finished.
 func (w *writer) later(fill func(*writer)) { w.holes = append(w.holes, hole{len(w.b), fill}) }
 
-// flush passes on what was written, if that has so many bytes, and reports whether to go on.
+// flush passes the buffer to w.out if it holds at least least bytes. It returns false once the writer has failed.
 func (w *writer) flush(least int) bool {
 	if w.out != nil && w.err == nil && len(w.b) >= least {
 		w.fail(w.out(w.b))
@@ -168,8 +172,9 @@ func (w *writer) expand(p piece, from int) {
 	w.b = append(w.b, p.b[from:]...)
 }
 
-// between returns the holes of the value in a range of bytes. No hole begins a value there: a
-// collection has its length before it, a pinner its first byte, and a table is not inside of one.
+// between returns the holes that belong to the value encoded in the byte range from..to. A hole at offset from belongs
+// to the previous value, because no value in such a range begins with a hole: a collection begins with its length, a
+// [Pinner] with its first byte, and a table is never inside a collection.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
@@ -181,11 +186,11 @@ func between(holes []hole, from, to int) []hole {
 type column struct {
 	typ   *Type
 	depth int
-	// slots has a copy of each if they are flat, and otherwise one slot through which all pass.
+	// slots holds a copy of every value if typ is flat. Otherwise it has a single slot, which is reused for each value.
 	slots reflect.Value
 
-	// Of those that are not flat:
-	w      writer // of the last chunk
+	// Values that are not flat are encoded at once, into chunks. ends records where each value's encoding ends.
+	w      writer // writes the last chunk
 	chunks []piece
 	ends   []columnEnd
 }
@@ -213,7 +218,8 @@ func (c *column) add(v reflect.Value) {
 	if c.typ.flat {
 		return
 	}
-	if len(c.w.b) >= chunkBytes { // one buffer for all would be copied again and again
+	// Start a new chunk when this one is full. A single growing buffer would be copied repeatedly.
+	if len(c.w.b) >= chunkBytes {
 		c.chunks = append(c.chunks, c.w.piece)
 		c.w.piece = piece{b: make([]byte, 0, chunkBytes+chunkBytes/8)}
 	}
@@ -221,7 +227,7 @@ func (c *column) add(v reflect.Value) {
 	c.ends = append(c.ends, columnEnd{len(c.chunks), len(c.w.b)})
 }
 
-// close ends a column.
+// close stores the last chunk of a column, and takes over the column's error.
 func (w *writer) close(c *column) {
 	c.chunks = append(c.chunks, c.w.piece)
 	w.fail(c.w.err)
@@ -281,7 +287,8 @@ func (w *writer) draftMap(t *Type, v reflect.Value) {
 	w.close(keys)
 	w.close(elems)
 	w.noteCopy(t, v, elems)
-	var sorted *sortedKeys // once, for all checks and the writing
+	// The hole is filled for each check and again for saving, but the keys are sorted only once.
+	var sorted *sortedKeys
 	w.later(func(w *writer) {
 		if sorted == nil {
 			sorted = keys.sort(n)

@@ -8,11 +8,11 @@ import (
 	"reflect"
 )
 
-// Another codec may ignore the methods with which a type encodes itself, as encoding/json ignores
-// MarshalBinary. No type says so, and often the exported fields are all there is. So values are
-// passed through the codec, and compared by what their own method writes.
+// A foreign codec may ignore a type's marshaling methods, as encoding/json ignores MarshalBinary. The type alone
+// doesn't show whether that loses data, because often the exported fields are all there is. So values are passed
+// through the codec, and the output of their own marshaling method is compared before and after.
 
-// hides reports whether t has a field that could not be stored without methods.
+// hides reports whether t has a field, such as an unexported one, that only its marshaling methods can store.
 func (c *compiler) hides(t reflect.Type) bool {
 	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
 		if f := t.Field(i); !c.skips(f) && !isData(f) {
@@ -22,7 +22,7 @@ func (c *compiler) hides(t reflect.Type) bool {
 	return false
 }
 
-// SetCodec gives a foreign type the functions of its codec, for [Type.Inspect] to try.
+// SetCodec stores the foreign codec of t, which [Type.Inspect] uses to test round trips.
 func (t *Type) SetCodec(encode func(any) ([]byte, error), decode func([]byte, any) error) {
 	t.copy = func(to, from any) (err error) {
 		defer catch(&err)
@@ -34,9 +34,9 @@ func (t *Type) SetCodec(encode func(any) ([]byte, error), decode func([]byte, an
 	}
 }
 
-// CheckCodec returns an error if the codec of a foreign type loses a part of what v points to.
+// CheckCodec returns an error if the foreign codec of t loses a part of the value that v points to.
 func (t *Type) CheckCodec(v any) error {
-	if t.copy == nil || !t.trusts {
+	if t.copy == nil || !t.callsUserCode {
 		return nil
 	}
 	if in := t.Inspect(v, math.MaxInt); in != nil && in.dropped != "" {
@@ -45,8 +45,8 @@ func (t *Type) CheckCodec(v any) error {
 	return nil
 }
 
-// tryCodec notes a value that marshals itself, and that the codec does not bring back. A codec that
-// fails for it may take only whole states and arguments.
+// tryCodec passes a value that marshals itself through the foreign codec, and records a loss if the value changes.
+// Errors are ignored, because the codec may accept only whole states and arguments.
 func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
 		return
@@ -70,8 +70,8 @@ func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	}
 }
 
-// ownBytes returns what a value's own method writes. Those for text come first, because they have
-// the least of what may change, such as the name of a zone.
+// ownBytes calls a value's own marshaling method, and returns the method's name and output. It prefers text formats,
+// because they have the fewest incidental details, such as the name of a time zone.
 func ownBytes(pointer reflect.Value) (method string, b []byte, err error) {
 	defer catch(&err)
 	var write func() ([]byte, error)

@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// The bytes of another codec can't be compared with an outline. So the value is, once this program
-// has decoded it.
+// The bytes of a foreign codec can't be checked against an Outline. Instead this program decodes them, and checks the
+// resulting Go value.
 
-// codecTags are those with which the usual codecs name a field.
+// codecTags lists the struct tags with which common codecs rename a field.
 var codecTags = []string{"json", "msgpack", "cbor", "bson", "yaml", "toml", "xml"}
 
-// foreignName returns what stands for the name under which another codec stores a field. It is not
-// known which tag that codec reads, so it has the names of all.
+// foreignName returns the name that identifies a field in the outline of a type with a foreign codec. It is unknown
+// which tag that codec reads, so the result joins the names from all known tags.
 func foreignName(f *field, tag reflect.StructTag) string {
 	var names []string
 	for _, key := range codecTags {
@@ -30,7 +30,8 @@ func foreignName(f *field, tag reflect.StructTag) string {
 	return strings.Join(names, ",")
 }
 
-// CheckForeign is [Outline.Check] for what v points to, whose type is foreign and has its codec.
+// CheckForeign is like [Outline.Check] for the decoded value that v points to. t must be compiled with [Rules.Foreign],
+// and [Type.SetCodec] must have been called.
 func (o *Outline) CheckForeign(name []byte, t *Type, v any) error {
 	f := o.parts[plainParts].field(hashName(name))
 	if f == nil {
@@ -47,7 +48,7 @@ type foreignCheck struct {
 var errOtherType = errors.New("the value does not fit into its type")
 
 func (c foreignCheck) value(p *part, t *Type, v reflect.Value) (err error) {
-	if p.code == partPointer { // to other codecs, a pointer is what it points to
+	if p.code == partPointer { // other codecs encode a pointer like the value that it points to
 		p = &c.parts[p.elem]
 	}
 	switch {
@@ -103,8 +104,8 @@ func (c foreignCheck) fields(p *part, t *Type, v reflect.Value) error {
 	return nil
 }
 
-// stopsAtZero tries whether the codec writes a field that is zero, and then refuses to read that
-// into a struct without it. A codec that takes only its own types can't be tried.
+// stopsAtZero tests whether the codec writes the field f even when it is zero, and then fails to decode the result into
+// a struct without f. It returns false for a codec that rejects the generated test structs.
 func (c foreignCheck) stopsAtZero(f reflect.StructField) bool {
 	without := []reflect.StructField{{Name: f.Name + "Beside", Type: reflect.TypeFor[bool]()}}
 	with := append(without, reflect.StructField{Name: f.Name, Type: f.Type, Tag: f.Tag})

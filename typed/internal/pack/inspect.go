@@ -8,18 +8,23 @@ import (
 	"time"
 )
 
-// Inspection is a search for what a value has, and its encoding does not. It does not look into
-// values that marshal themselves.
+// Inspection searches a value for properties that encoding would lose, such as shared memory and time zones. It does
+// not look inside values that marshal themselves.
 type Inspection struct {
 	foreign bool
-	dropped string // one of the losses, if the codec causes any
-	budget  int    // how many more values may be visited; negative: the search was given up
-	depth   int
-	spans   []span // of all pointers, maps and slices
-	losses  map[string]bool
+	// dropped describes one of the losses that a foreign codec causes. It is empty if there are none.
+	dropped string
+	// budget is how many more values may be visited. It is negative once the search has been abandoned.
+	budget int
+	depth  int
+	// spans holds the memory ranges of all visited pointers, maps and slices.
+	spans  []span
+	losses map[string]bool
 
-	copies map[collection]reflect.Value // see [Draft.Inspect]
-	later  []func()                     // visit those
+	// copies holds the elements that a draft has copied. See [Draft.Inspect].
+	copies map[collection]reflect.Value
+	// later holds the deferred visits of copies, which Losses runs.
+	later []func()
 }
 
 // span is the memory that a pointer, map or slice refers to.
@@ -28,23 +33,24 @@ type span struct {
 	at       *spot
 }
 
-// spot is where values are in their type. It names no keys, which may be secret.
+// spot is a position within the root type, shared by all values at that position. Its path contains no map keys,
+// because they may be secret.
 type spot struct {
 	place
 	typ       *Type
 	outer     *spot
-	inner     []*spot // for each field, or for the elements; made when they are met
+	inner     []*spot // one for each field, or one for the elements; created on demand
 	keysTried int
 }
 
 const (
-	maxLosses    = 5    // that are reported
-	maxFound     = 1000 // from which those are chosen
-	maxKeysTried = 1000 // at each spot, because a key or a value is tried by decoding it
+	maxLosses    = 5    // losses that are reported
+	maxFound     = 1000 // losses that are collected, from which the reported ones are chosen
+	maxKeysTried = 1000 // round trips of keys or values at each spot, which are expensive
 )
 
-// Inspect visits up to limit parts of what v points to. It returns nil if there are more, or if the
-// value contains itself. The value may change once it has returned.
+// Inspect visits up to limit parts of the value that v points to. It returns nil if there are more, or if the value
+// contains itself. The value may be modified once Inspect has returned.
 func (t *Type) Inspect(v any, limit int) *Inspection { return t.inspect(v, limit, nil) }
 
 func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *Inspection {
@@ -58,15 +64,15 @@ func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *I
 	return in
 }
 
-// Losses returns the first few things that decoding would not bring back. Each names a field, and
-// says what to do.
+// Losses describes the first few properties of the value that a round trip would lose. Each message names a field, and
+// says how to fix it.
 func (in *Inspection) Losses() []string {
 	for _, visit := range in.later {
 		visit()
 	}
 	slices.SortFunc(in.spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	shared := map[[2]*spot]bool{}
-	var last span // that ends last
+	var last span // the span with the highest end so far
 	for _, s := range in.spans {
 		if s.from < last.to && len(shared) < maxFound {
 			shared[[2]*spot{last.at, s.at}] = true
@@ -120,8 +126,8 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth--
 }
 
-// postpone reports whether the elements of a collection will be visited in a copy. If not, it makes
-// room for their spans.
+// postpone defers the visit of a collection's elements to Losses if the draft has a copy of them, and reports whether
+// it did. Otherwise it preallocates their spans.
 func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 	t := at.typ
 	if t.form != formList && t.form != formMap {
@@ -172,7 +178,7 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 	}
 }
 
-// enter returns the spot of a field, or else that of the elements.
+// enter returns the spot of field i if s is a struct, and otherwise the spot of the elements of s.
 func (s *spot) enter(i int) *spot {
 	if s.inner == nil {
 		s.inner = make([]*spot, max(len(s.typ.fields), 1))
@@ -229,7 +235,7 @@ func comesBackEqual(t *Type, key reflect.Value) (equal bool) {
 	return err == nil && t.Decode(b, again.Interface()) == nil && again.Elem().Equal(key)
 }
 
-// zone notes a time that comes back in another zone.
+// zone records a loss if t would be decoded in a different time zone.
 func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
 	if t.Location() == time.UTC {
 		return
@@ -241,7 +247,8 @@ func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
 	}
 }
 
-// refer notes a pointer, map or slice. A slice has all of its capacity, to which it may append.
+// refer records the memory range of a pointer, map or slice. A slice's range covers its whole capacity, because append
+// may write there.
 func (in *Inspection) refer(at *spot, v reflect.Value) {
 	size := uintptr(1)
 	switch v.Kind() {

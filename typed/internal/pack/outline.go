@@ -8,17 +8,17 @@ import (
 	"reflect"
 )
 
-// Outline says which encoded values a program can decode, for each of some names. It is small
-// enough to be sent to the other members, because it has only a hash of each name. Its format is in
-// docs/internals/FORMAT.md.
+// Outline describes a set of named types, so that another member can tell which encoded values this program can decode.
+// It is small enough to send, because it has only a hash of each name. Its format is in docs/internals/FORMAT.md.
 type Outline struct {
-	parts []part // the plain ones, and then a struct with a field for each name
+	// parts holds the plain (predefined) types, then a root struct with a field for each named type, then the rest.
+	parts []part
 }
 
-// part is one type of an [Outline]. It refers to others by their numbers.
+// part is one type in an [Outline]. It refers to other types by their indexes in Outline.parts.
 type part struct {
 	code      byte
-	length    uint64 // of an array
+	length    uint64 // length of an array
 	key, elem int
 	fields    []outlinedField
 }
@@ -28,12 +28,12 @@ type outlinedField struct {
 	part int
 }
 
-// The codes of parts. A plain part has its code as its number, and is not written.
+// The codes of parts. A plain part, whose code is below plainParts, has its code as its index, and is not encoded.
 const (
-	partAny     = 0 // nothing is known
+	partAny     = 0 // any value is accepted
 	partBool    = 1
-	partInt8    = 2 // followed by the wider ones
-	partUint8   = 6 // likewise
+	partInt8    = 2 // 3 to 5 are int16, int32 and int64
+	partUint8   = 6 // 7 to 9 are uint16, uint32 and uint64
 	partFloat32 = 10
 	partFloat64 = 11
 	partString  = 12
@@ -51,7 +51,7 @@ const (
 	partMap       = 21
 )
 
-// Named is a type with a name. If Type is nil, nothing is said about its values.
+// Named is a type with a name. If Type is nil, the outline accepts any value under that name.
 type Named struct {
 	Name   string
 	Type   *Type
@@ -87,7 +87,7 @@ type outliner struct {
 	foreign bool
 }
 
-// add returns the number of a type.
+// add adds a type to the outline unless it is there already, and returns its index in parts.
 func (b outliner) add(t *Type, goType reflect.Type) int {
 	switch kinds[t.form] {
 	case KindBool:
@@ -153,7 +153,7 @@ func (b outliner) composite(t *Type, goType reflect.Type) part {
 
 func (p *part) addField(name string, number int) {
 	if f := p.field(hashName(name)); f != nil {
-		f.part = partAny // two names have one hash
+		f.part = partAny // hash collision: accept any value for both names
 		return
 	}
 	p.fields = append(p.fields, outlinedField{hashName(name), number})
@@ -201,7 +201,7 @@ func (o *Outline) Append(b []byte) []byte {
 
 var errOutline = errors.New("the outline is damaged, or of a later release")
 
-// DecodeOutline decodes what [Outline.Append] has written.
+// DecodeOutline decodes the output of [Outline.Append].
 func DecodeOutline(b []byte) (*Outline, error) {
 	o, r, highest := emptyOutline(), reader{b: b}, 0
 	varint := func() uint64 {
@@ -245,11 +245,11 @@ func DecodeOutline(b []byte) (*Outline, error) {
 	return o, nil
 }
 
-// Has reports whether there is a type of that name.
+// Has reports whether the outline has a type with the given name.
 func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashName(name)) != nil }
 
-// Check returns why [Type.Decode] of the type with that name would fail. It calls no method of a
-// type that encodes itself, and does not look for a key that a map has twice.
+// Check returns an error if [Type.Decode] would fail to decode value into the named type. It does not call the methods
+// of types that marshal themselves, and does not detect duplicate map keys.
 func (o *Outline) Check(name, value []byte) error { return o.checkNamed(name, reader{b: value}) }
 
 func (o *Outline) checkNamed(name []byte, r reader) error {
@@ -258,13 +258,13 @@ func (o *Outline) checkNamed(name []byte, r reader) error {
 		return fmt.Errorf("there is no %q", name)
 	}
 	if f.part == partAny {
-		return nil // it may be of another codec
+		return nil // the value may be in another codec's format
 	}
 	o.check(&r, &o.parts[f.part])
 	return r.end()
 }
 
-// check is [reader.value] without a Go value.
+// check consumes one value like [reader.value], but only verifies that it fits p.
 func (o *Outline) check(r *reader, p *part) {
 	if r.depth++; r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
@@ -279,7 +279,7 @@ func (o *Outline) check(r *reader, p *part) {
 	r.depth--
 }
 
-// fits is [reader.store] without a Go value.
+// fits consumes an item's content like [reader.store], but only reports whether it fits p.
 func (o *Outline) fits(r *reader, p *part, it item) bool {
 	switch c, n := p.code, it.number; it.form {
 	case formPointer:
@@ -338,14 +338,13 @@ func (o *Outline) checkField(r *reader, p *part) {
 	}
 }
 
-// LacksField reports whether the type with that name has a field in another outline, at any depth,
-// that it does not have in this one.
+// LacksField reports whether the named type has a field in other, at any depth, that it lacks in o.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
 	return !o.matches(name, other, func(_, _ *part) bool { return true })
 }
 
-// Holds reports whether the type with that name has a place for every value that it may have in
-// another outline, as far as both say. So it may have gained fields, and numbers may be wider.
+// Holds reports whether the named type in o can represent every value of the same type in other, as far as the outlines
+// show. The type in o may have additional fields and wider numbers.
 func (o *Outline) Holds(name []byte, other *Outline) bool {
 	return o.matches(name, other, func(a, b *part) bool {
 		switch ours, theirs := a.code, b.code; {
@@ -361,8 +360,8 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches reports whether the type with that name has all fields that it has in another outline,
-// and all parts that correspond are alike.
+// matches reports whether the named type has every field in o that it has in other, and alike returns true for all
+// corresponding parts.
 func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
@@ -392,7 +391,8 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				}
 				left = append(left, pair{same.part, f.part})
 			}
-		default: // what a part does not have is partAny
+		default:
+			// An unused key or elem is 0, which is partAny.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}

@@ -10,20 +10,30 @@ import (
 	"time"
 )
 
-// ownType is what is known about a type that marshals itself.
+// ownType describes a type that marshals itself.
 type ownType struct {
-	zero        []byte // what its zero value marshals to; nil: that fails
-	zeroReturns bool   // that unmarshals to the zero value, so any value with these bytes is zero
-	zeroFails   bool   // UnmarshalBinary refuses that, as for a null uuid.NullUUID
-	zeroDiffers bool   // UnmarshalBinary makes something else of that, which commands may rely on
-	wrapsTime   bool   // it is a time.Time by another name, and is encoded as one
-	hides       bool   // another codec needs its methods to reach all of it
-	pins        bool   // its one field is a Pinner
+	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
+	zero []byte
+	// zeroReturns is true if zero unmarshals to the zero value, so that any value with this encoding counts as zero.
+	zeroReturns bool
+	// zeroFails is true if UnmarshalBinary rejects zero, as it does for a null uuid.NullUUID.
+	zeroFails bool
+	// zeroDiffers is true if zero unmarshals to a value that behaves differently from the zero value, for example
+	// because it has an allocated map. Commands may rely on that.
+	zeroDiffers bool
+	// wrapsTime is true if the type only wraps a time.Time, and has the same encoding.
+	wrapsTime bool
+	// hides is true if a foreign codec can reach all fields only through the type's methods.
+	hides bool
+	// pins is true if the type's only field is a Pinner.
+	pins bool
 }
 
-// Pinner is the content of a typed.Log, which can be marshaled later, and can always be read back.
+// Pinner is implemented by the content of a typed.Log. It can be captured now and marshaled later, and its encoding can
+// always be decoded.
 type Pinner interface {
-	// Pin returns what MarshalBinary would return now as a function, and a lower bound of its length.
+	// Pin captures the current content. It returns a lower bound of the encoded length, and a function that returns the
+	// bytes that MarshalBinary would have returned at the time of Pin.
 	Pin() (least uint64, encode func() []byte)
 }
 
@@ -33,7 +43,7 @@ func holdsPinner(t reflect.Type) bool {
 		reflect.PointerTo(t.Field(0).Type).Implements(reflect.TypeFor[Pinner]())
 }
 
-// foreignMethods are those with which another codec may write a value.
+// foreignMethods lists the methods that a foreign codec may call to encode a value.
 var foreignMethods = []string{"MarshalJSON", "MarshalText", "GobEncode", "ProtoReflect"}
 
 // marshals reports whether t encodes itself.
@@ -57,9 +67,10 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 			}
 		}
 	}
-	if c.trusts = c.trusts || c.Foreign || !holdsPinner(t); !c.Foreign {
+	if c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t); !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
-	} else { // which method the codec calls is not known, so nothing is refused
+	} else {
+		// It is unknown which method the foreign codec calls, so record unreachable fields without rejecting them.
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
 		first := slices.IndexFunc(methods, func(m string) bool { return hasMethod(t, m) })
 		err = c.checkInherited(p, t, at, methods[first], "")
@@ -72,7 +83,7 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 	return p, err
 }
 
-// probe tries the methods of a type.
+// probe calls the marshaling methods of t on sample values, to learn how they behave.
 func probe(t reflect.Type) (own ownType) {
 	v := reflect.New(t).Elem()
 	if b, err := marshal(v); err == nil {
@@ -91,8 +102,8 @@ func probe(t reflect.Type) (own ownType) {
 	return own
 }
 
-// printsAsZero reports whether v and the zero value have the same String. A type that is made to be
-// used while it is zero, such as a decimal, shows that in this way.
+// printsAsZero reports whether the String method returns the same for v and for the zero value. This identifies types
+// whose zero value is meant to be usable, such as a decimal.
 func printsAsZero(v reflect.Value) (same bool) {
 	defer func() { _ = recover() }()
 	zero, ok := reflect.New(v.Type()).Interface().(fmt.Stringer)
@@ -109,7 +120,7 @@ func hasMap(v reflect.Value) bool {
 	return v.Kind() == reflect.Map && !v.IsNil()
 }
 
-// isOnlyTime reports whether t has the memory of a time.Time, and no other.
+// isOnlyTime reports whether t consists of a time.Time and nothing else.
 func isOnlyTime(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct || t.Size() != timeType.Size() {
 		return false
@@ -117,7 +128,7 @@ func isOnlyTime(t reflect.Type) bool {
 	return t.ConvertibleTo(timeType) || isOnlyTime(t.Field(0).Type)
 }
 
-// timeIn returns the time in a value for whose type isOnlyTime holds.
+// timeIn returns a pointer to the time in v, whose type must satisfy isOnlyTime.
 func timeIn(v reflect.Value) *time.Time {
 	return reflect.NewAt(timeType, v.Addr().UnsafePointer()).Interface().(*time.Time)
 }
@@ -139,21 +150,21 @@ func catch(err *error) {
 	}
 }
 
-// Zeros says when a field that marshals itself is left out, although its UnmarshalBinary would not
-// bring back the zero value. That is so for a decimal, which comes back with a pointer to 0.
+// Zeros selects when to omit a field that marshals itself and whose zero value does not survive a round trip. A decimal
+// is an example: its zero value is decoded with a pointer to 0.
 type Zeros uint8
 
 const (
-	// KeepZero never leaves it out, as 8c3307c8 did. Like OmitBlank, it gives the same bytes before
-	// and after a value was decoded, which digests need.
+	// KeepZero never omits the field, like release 8c3307c8. As with OmitBlank, a value has the same encoding before
+	// and after a round trip, which digests need.
 	KeepZero Zeros = iota
-	// OmitZero leaves it out if it is zero in Go.
+	// OmitZero omits the field if it is the Go zero value.
 	OmitZero
-	// OmitBlank leaves it out if it marshals like the zero value.
+	// OmitBlank omits the field if it has the same encoding as the zero value.
 	OmitBlank
 )
 
-// field writes the value of a field, and reports whether that is to be left out.
+// field writes the value of a struct field, and reports whether the caller should omit the field.
 func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	own := t
 	for goType := v.Type(); own.form == formList && goType.Kind() == reflect.Array; {
@@ -162,7 +173,8 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// The receiver of an argument or a result has always got the map or the pointer, and may use it.
+	// Keep a zeroDiffers field in an argument or a result. In every release, the receiver has got the map or pointer
+	// that UnmarshalBinary allocates, and it may depend on that.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -180,8 +192,8 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned leaves a hole for a value that holds a [Pinner], if that is so long that its first byte is
-// known.
+// pinned defers the encoding of a [Pinner] by leaving a hole, and reports whether it did. It does so only for content
+// that is long enough to need the 32-bit length code, because that first byte must be written now.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()
@@ -214,12 +226,12 @@ func (r *reader) marshaled(own *ownType, v reflect.Value, data []byte) {
 	}
 }
 
-// noOffset is how a local time of a machine in UTC comes back. It is not time.UTC, which is
-// marshaled differently.
+// noOffset is the zone of a decoded time that was local on a machine running in UTC. It is distinct from time.UTC,
+// which is marshaled differently.
 var noOffset = time.FixedZone("UTC", 0)
 
-// fixZone leaves a time only its offset. UnmarshalBinary of a time.Time has given it the zone of
-// the machine, if that has the same offset.
+// fixZone replaces the zone of t with a fixed offset, so that t is the same on every machine. UnmarshalBinary of
+// time.Time uses the machine's local zone if that has the same offset.
 func fixZone(t *time.Time) {
 	switch _, offset := t.Zone(); {
 	case t.Location() == time.UTC:

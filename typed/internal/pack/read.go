@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// Decode decodes all of b into what v points to, which is zero. The value shares no memory with b.
-// It fails if b has a field for which v has no place, or a number that does not fit.
+// Decode decodes all of b into *v, which must be zero. The result shares no memory with b. Decode fails if b has a
+// field that *v lacks, or a number that does not fit.
 func (t *Type) Decode(b []byte, v any) error { return t.decode(reader{b: b}, v) }
 
-// DecodeFrom is [Type.Decode] for a stream, of which it holds only a little at a time.
+// DecodeFrom is like [Type.Decode] for a stream. It buffers only a small part of the stream at a time.
 func (t *Type) DecodeFrom(src io.Reader, v any) error { return t.decode(reader{src: src}, v) }
 
 // DecodeKnown is [Type.Decode], but drops the fields that v does not have.
@@ -22,8 +22,8 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
-// Check is [Type.Decode], to see whether b can be decoded. Unless the value is lasting, that must
-// also hold for 8c3307c8, which gives even a zero value to an UnmarshalBinary that refuses it.
+// Check decodes b into v like [Type.Decode], to verify that b can be decoded. Without [Rules.Lasting], it also verifies
+// that release 8c3307c8 can decode b. That release calls UnmarshalBinary even for a zero value that the method rejects.
 func (t *Type) Check(b []byte, v any) error {
 	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
 }
@@ -33,7 +33,7 @@ func (t *Type) decode(r reader, v any) error {
 	return r.end()
 }
 
-// end returns the error of a reader that should have read all.
+// end returns the reader's error, or an error if unread bytes remain.
 func (r *reader) end() error {
 	if r.has(1) {
 		return fmt.Errorf("%d bytes follow the value", len(r.b))
@@ -42,21 +42,25 @@ func (r *reader) end() error {
 }
 
 type reader struct {
-	b       []byte
-	src     io.Reader // of what follows b; nil: nothing does
-	ahead   int       // how many more bytes than it needed it has last asked src for
+	b []byte
+	// src supplies the bytes that follow b. It is nil if there are no more.
+	src io.Reader
+	// ahead is the size of the last read-ahead from src.
+	ahead   int
 	lenient bool
 	zeros   bool
-	literal bool // see Type.Check
+	// literal passes the encoding of a zero value to UnmarshalBinary even if that will fail. See Type.Check.
+	literal bool
 	depth   int
 	err     error // once it is set, b is empty
 }
 
 // item is the head of an encoded value.
 type item struct {
-	form   form   // formInt only if it is negative; formPointer: nil; formMap also for a struct
+	// form is formInt only for negative integers, formPointer for nil, and formMap for both maps and structs.
+	form   form
 	number uint64 // the bits of a number, 1 for true, or the length of a list or map
-	data   []byte // of a string, of bytes, or of a time
+	data   []byte // the content of a string, byte string or time
 }
 
 var formNames = [...]string{
@@ -73,11 +77,11 @@ func (r *reader) fail(err error) {
 	}
 }
 
-// has reports whether n more bytes follow, and has them in b if so.
+// has reports whether at least n more bytes are available, and if so ensures that they are in r.b.
 func (r *reader) has(n uint64) bool { return n <= uint64(len(r.b)) || r.fill(n) }
 
-// fill reads into new buffers, because items refer to the old ones. They grow only as bytes arrive,
-// so a length that is damaged takes no memory.
+// fill reads from src until r.b has n bytes. It allocates new buffers, because items still refer to the old ones.
+// Buffers grow only as bytes arrive, so a corrupt length can't cause a huge allocation.
 func (r *reader) fill(n uint64) bool {
 	for uint64(len(r.b)) < n && r.src != nil {
 		r.ahead = min(2*r.ahead+512, chunkBytes)
@@ -158,7 +162,8 @@ func (r *reader) next() item {
 	}
 }
 
-// container bounds a length by the bytes that are left, before any memory is taken for it.
+// container returns the item for a list or map. It fails if length exceeds the remaining bytes, before any memory is
+// allocated for the elements.
 func (r *reader) container(f form, length uint64) item {
 	if !r.has(length) {
 		r.fail(errShort)
@@ -180,7 +185,7 @@ func (r *reader) value(t *Type, v reflect.Value) {
 	r.depth--
 }
 
-// store stores an item, and what it contains; false: it does not fit.
+// store decodes an item and its elements into v. It returns false if the item does not fit the type.
 func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 	switch k, n := v.Kind(), it.number; {
 	case t.form == formBinary && it.form == formBytes:

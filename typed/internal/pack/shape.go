@@ -9,25 +9,25 @@ import (
 // survives encoding/json.
 type Shape struct {
 	Kind Kind
-	// Name is that of a named Go type, with its package. It is not stored.
+	// Name is the package-qualified name of the Go type, if it has one. It is not part of encoded values.
 	Name string `json:",omitempty"`
 	// Bits is the width of a number. It is 64 for int and uint, on every machine.
 	Bits int `json:",omitempty"`
-	// Array says that a list or bytes have the fixed length Len, and are never nil.
+	// Array is true if a list or byte string is a Go array, which has the fixed length Len and is never nil.
 	Array bool `json:",omitempty"`
 	Len   int  `json:",omitempty"`
-	// Up says of KindRecursive which shape around it is meant: 1 is the one that contains it.
+	// Up identifies, for KindRecursive, the enclosing shape that recurs: 1 is the parent, 2 the grandparent, and so on.
 	Up     int          `json:",omitempty"`
-	Key    *Shape       `json:",omitempty"` // of a map
-	Elem   *Shape       `json:",omitempty"` // of a pointer, list or map
-	Fields []FieldShape `json:",omitempty"` // of a struct, sorted by name
-	// Always says that an argument has a field of this shape even if that is zero.
+	Key    *Shape       `json:",omitempty"` // key of a map
+	Elem   *Shape       `json:",omitempty"` // element of a pointer, list or map
+	Fields []FieldShape `json:",omitempty"` // fields of a struct, sorted by name
+	// Always is true if a field of this shape is encoded in an argument even when the field is zero.
 	Always bool `json:"-"`
 }
 
-// FieldShape is a stored field. Those of an embedded struct are fields of the outer one.
+// FieldShape describes a stored field. The fields of an embedded struct count as fields of the outer struct.
 type FieldShape struct {
-	Name   string // under which it is stored
+	Name   string // the name in the encoding
 	GoName string
 	Shape  *Shape
 	Tag    reflect.StructTag `json:"-"`

@@ -12,13 +12,13 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
-// Table is the content of a typed.Map. It keeps its values encoded, so nothing that a caller holds
-// can change them. It is written exactly like a Go map, and like nil if it is empty.
+// Table is the content of a typed.Map. It stores its values encoded, so callers can't modify them through a reference.
+// It has the same encoding as a Go map, and is encoded as nil if it is empty.
 //
 // A typed.Map is recognized by its two fields: a [0]func(K) V, and a Table. The methods take
 // pointers to a K and a V, and panic for a value that would not survive.
 type Table struct {
-	tree     *btree.Tree // nil: empty
+	tree     *btree.Tree // nil until the table is first used
 	readOnly bool
 	watcher  Watcher // nil outside tests
 }
@@ -32,15 +32,15 @@ func IsTable(t reflect.Type) bool {
 // TableIn returns the table of a typed.Map, which is addressable.
 func TableIn(v reflect.Value) *Table { return (*Table)(v.Field(1).Addr().UnsafePointer()) }
 
-// Make lets the copies of a table refer to the same entries from now on.
+// Make allocates the tree, so that later copies of the table share the same entries.
 func (t *Table) Make() {
 	if t.tree == nil {
 		t.tree = new(btree.Tree)
 	}
 }
 
-// SetReadOnly makes Set and Delete panic, or work again. Queries run at the same time as each
-// other, so their changes would damage the tree, and the snapshots that share its nodes.
+// SetReadOnly sets whether Set and Delete panic. Queries run concurrently, so a write from a query would corrupt the
+// tree, and the snapshots that share its nodes.
 func (t *Table) SetReadOnly(readOnly bool) { t.readOnly = readOnly }
 
 func (t *Table) checkWrite() {
@@ -65,7 +65,7 @@ func (t *Table) Get(key, value any) (ok bool) {
 	return ok
 }
 
-// Peek is Get, but a [Watcher] does not learn of it.
+// Peek is like Get, but does not call the [Watcher].
 func (t *Table) Peek(key, value any) (ok bool) {
 	if t.tree == nil {
 		return false
@@ -122,8 +122,8 @@ const (
 	Before             // those below the key, descending
 )
 
-// Range stores each entry of a span in key and value, and calls yield. See [btree.Tree.Range] for
-// changes in the meantime.
+// Range decodes each entry of a span into key and value, and calls yield. See [btree.Tree.Range] for the effect of
+// changes during the iteration.
 func (t *Table) Range(span Span, key, value any, yield func() bool) {
 	if t.tree == nil {
 		return
@@ -176,7 +176,8 @@ func setKey(key reflect.Value, s string) {
 	}
 }
 
-var valueTypes sync.Map // a *Type for the reflect.Type of each *V
+// valueTypes caches the *Type for each value type V, keyed by the reflect.Type of *V.
+var valueTypes sync.Map
 
 func valueTypeOf(value any) *Type {
 	pointer := reflect.TypeOf(value)
@@ -189,21 +190,22 @@ func valueTypeOf(value any) *Type {
 	return t
 }
 
-// compileValue compiles the values of a table. They are written like any part of a state, but are
-// copies, so they share nothing.
+// compileValue compiles the value type of a table. Values are encoded like any other part of the state, but need no
+// check for shared memory, because the table stores copies.
 func compileValue(t reflect.Type, at place) (*Type, error) {
 	c := newCompiler(Rules{})
 	compiled, err := c.compile(t, at)
 	if err == nil {
-		compiled.rules.Lasting, compiled.trusts = true, c.trusts
+		compiled.rules.Lasting, compiled.callsUserCode = true, c.callsUserCode
 	}
 	return compiled, err
 }
 
-// stored returns a value as a table keeps it, if that can be decoded. It also returns the buffer.
+// stored returns the encoding of v for a table, or an error if it could not be decoded again. The second result is the
+// scratch buffer, for reuse.
 func (t *Type) stored(buffer []byte, v reflect.Value) (b, _ []byte, err error) {
 	buffer, err = t.Append(buffer[:0], v.Addr().Interface())
-	if err == nil && t.trusts {
+	if err == nil && t.callsUserCode {
 		err = t.Check(buffer, reflect.New(v.Type()).Interface())
 	}
 	return bytes.Clone(buffer), buffer, err
@@ -235,8 +237,8 @@ func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
 	return p, err
 }
 
-// checkTables refuses a table that is reached through a pointer, list or map. There could be any
-// number of those, and each might be zero when it is copied. Seen has the types met in that way.
+// checkTables rejects a table that is reached through a pointer, list or map. There could be any number of such tables,
+// and each might be copied before its tree is allocated. seen holds the types already reached indirectly.
 func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
 	if indirect && seen[t] {
 		return nil
@@ -285,7 +287,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 		for _, e := range run {
 			setKey(key, e.Key())
 			w.value(t.key, key)
-			if t.elem.trusts && w.ownZeros != OmitZero { // it was stored by another rule
+			// The value was stored with OmitZero, so encode it again if the writer has another rule.
+			if t.elem.callsUserCode && w.ownZeros != OmitZero {
 				elem.SetZero()
 				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
 				w.value(t.elem, elem)
@@ -299,8 +302,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	}
 }
 
-// byEncoding returns the entries in the order of a Go map: by the encodings of their keys. Those
-// that have the same first byte and length are in that order already.
+// byEncoding returns the entries in the order in which a Go map is written: sorted by the encodings of their keys. Keys
+// whose encodings have the same first byte and length are already in that order in the tree.
 func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
 	type class struct{ first, length int }
 	runs := map[class][]btree.Entry{}

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Watcher sees the values that a [Table] hands out and stores. Only tests have one.
+// Watcher observes the values that a [Table] returns and stores. It is used only in tests.
 //
-// The key is in the form of the tree, see [KeyOf]. The value points to a shallow copy of the caller's value, so it
-// shows what the caller later changes through a pointer, slice or map. It is nil if the key is deleted.
+// The key is in the tree's internal format; see [KeyOf]. The value points to a shallow copy of the caller's value, so
+// it reflects later changes through a pointer, slice or map. It is nil if the key is deleted.
 type Watcher func(key string, value any, write bool)
 
-// Watch has w called after each read and each write of an entry.
+// Watch registers w to be called after each read and each write of an entry.
 func (t *Table) Watch(w Watcher) { t.watcher = w }
 
 // report calls the watcher, if there is one. The arguments point to a key and a value, as in the table's methods.
@@ -33,15 +33,15 @@ func (t *Table) callWatcher(key, value any, write bool) {
 	t.watcher(strings.Clone(treeKey(reflect.ValueOf(key).Elem())), shallow, write)
 }
 
-// KeyOf returns the key that a [Watcher] has got, as the typed.Map of the given type has it.
+// KeyOf converts a key that was passed to a [Watcher] to the key type of mapType, which is a typed.Map.
 func KeyOf(mapType reflect.Type, key string) any {
 	k := reflect.New(mapType.Field(0).Type.Elem().In(0)).Elem()
 	setKey(k, key)
 	return k.Interface()
 }
 
-// StoredCopy returns a pointer to what a table would hand out if it had stored the value that value points to. The
-// result shares no memory with that value, and lacks the fields that are not stored.
+// StoredCopy returns a pointer to a copy of *value, as a table would return it after storing it. The copy shares no
+// memory with the original, and lacks the fields that are not stored.
 func StoredCopy(value any) (any, error) {
 	t := valueTypeOf(value)
 	b, err := t.Append(nil, value)

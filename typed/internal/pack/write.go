@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// How deeply values may be nested. A lasting one is built from the others, so it needs more levels.
-// The reader accepts twice as many as that.
+// maxDepth limits how deeply a value may be nested. maxLastingDepth is the limit with [Rules.Lasting], and is higher
+// because a state is built from many arguments. The reader accepts twice maxLastingDepth.
 const maxDepth, maxLastingDepth = 500, 10_000
 
 func tooDeep(levels int) error {
 	return fmt.Errorf("the value is nested more than %d levels deep, or contains itself", levels)
 }
 
-// Append appends the encoding of what v points to. Equal values have equal encodings.
+// Append appends the encoding of *v to b. Equal values have equal encodings.
 func (t *Type) Append(b []byte, v any) ([]byte, error) { return t.AppendWith(b, v, OmitZero) }
 
-// AppendWith is [Type.Append] with another rule for the zero values that marshal themselves.
+// AppendWith is like [Type.Append], but z selects when zero fields that marshal themselves are omitted.
 func (t *Type) AppendWith(b []byte, v any, z Zeros) ([]byte, error) {
 	w := t.newWriter(z)
 	w.b = b
@@ -47,17 +47,19 @@ type writer struct {
 	ownZeros Zeros
 	err      error // once it is set, nothing more is written
 
-	draft *Draft // that is being made; nil: no holes are left
-	// While a draft is finished:
-	out        func([]byte) error // takes b from time to time
-	skipTables bool               // they are written without their entries
+	// draft is the draft being built. If it is nil, the writer encodes everything at once and leaves no holes.
+	draft *Draft
+	// out and skipTables are set only while a draft is being finished.
+	out        func([]byte) error // receives each chunk of b
+	skipTables bool               // write tables without their entries
 }
 
-// The first bytes of MessagePack. Each of the sized ones is followed by its wider forms.
+// The type codes of MessagePack, which are the first byte of a value. A code with a size in its name is followed by the
+// codes for the wider sizes.
 const (
-	codeMap     = 0x80 // plus the length
-	codeList    = 0x90 // likewise
-	codeString  = 0xa0 // likewise
+	codeMap     = 0x80 // the low bits hold the length
+	codeList    = 0x90 // the low bits hold the length
+	codeString  = 0xa0 // the low bits hold the length
 	codeNil     = 0xc0
 	codeFalse   = 0xc2
 	codeTrue    = 0xc3
@@ -148,7 +150,7 @@ func (w *writer) fail(err error) {
 	}
 }
 
-// canonical returns a number, and the same NaN on all processors.
+// canonical returns the float in v. It replaces every NaN with one bit pattern, which is the same on all processors.
 func canonical(v reflect.Value) float64 {
 	if f := v.Float(); !math.IsNaN(f) {
 		return f
@@ -262,7 +264,7 @@ func (w *writer) sized(code8 byte, n uint64) {
 	}
 }
 
-// count writes the length of a list or map, which have no form of one byte.
+// count writes the header of a list or map with n elements. MessagePack has no 8-bit length for these.
 func (w *writer) count(short, code16 byte, n int) {
 	switch {
 	case n <= 15:

@@ -5,20 +5,22 @@ import (
 	"reflect"
 )
 
-// A result may be read by another release than the one that has written it. That may lack a field,
-// and drops it. But if the field was renamed, it would return a zero that looks right. So a result
-// also has its fields that are zero: then a field that is missing is one that the writer lacks.
+// A command's result may be decoded by a different release of the application than the one that encoded it. The reader
+// drops fields that it doesn't know. But if a field was renamed, the reader would return a plausible zero. To detect
+// that, results include their zero fields, so a missing field means that the writer doesn't have it.
 
 // WriteZeros makes [Type.Append] write the zero fields of each struct that is not zero itself. And
 // [Type.DecodeKnown] then fails for a struct in which one field is unknown and another is missing.
 func (t *Type) WriteZeros() { t.zeros = true }
 
-// writtenIfZero leaves out the fields whose zero values may be large, or impossible to encode.
+// writtenIfZero reports whether WriteZeros applies to f. It excludes arrays and types that marshal themselves, whose
+// zero values may be large, or impossible to encode.
 func (f *field) writtenIfZero(of reflect.Value) bool {
 	return f.typ.form != formBinary && of.FieldByIndex(f.index).Kind() != reflect.Array
 }
 
-// checkRenamed is called for a struct that had an unknown field. Its fields begin at encoded.
+// checkRenamed is called for a struct that had an unknown field. It fails if a known field is missing too, which
+// suggests a rename. encoded begins with the struct's n fields.
 func (r *reader) checkRenamed(t *Type, v reflect.Value, encoded []byte, n int, unknown []byte) {
 	present := map[string]bool{}
 	for again := (reader{b: encoded}); n > 0; n-- {

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// A time that is wrapped in another type is stored with its offset, and comes back with only that.
-// In 8c3307c8 it came back in the zone of the machine, if that had the same offset, and so AddDate
-// followed the machine's daylight saving time.
+// A time that is wrapped in another type is stored with its offset, and is decoded with only that offset. Release
+// 8c3307c8 decoded it in the machine's local zone, if that had the same offset, so AddDate followed the machine's
+// daylight saving time.
 
-// SetLocalTimes gives the wrapped times in what v points to the zones that 8c3307c8 decodes, or
-// else takes those away again. It leaves out tables, which that release does not have.
+// SetLocalTimes converts the wrapped times in *v. If local is true, they get the zones that release 8c3307c8 would
+// decode; otherwise they get fixed offsets again. It skips tables, which that release does not have.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())
@@ -20,7 +20,7 @@ func (t *Type) SetLocalTimes(v any, local bool) {
 type zoner struct {
 	local  bool
 	depth  int
-	cyclic bool // so the value could never be stored
+	cyclic bool // the value contains itself, so it can never be stored
 }
 
 func (z *zoner) value(t *Type, v reflect.Value) {
