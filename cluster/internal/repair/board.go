@@ -28,7 +28,7 @@ func (m *Loop) Status() Status {
 }
 
 // announce publishes a decision, and logs what is new about it.
-func (m *Loop) announce(d Decision, listed roster) {
+func (m *Loop) publishDecision(d Decision, listed roster) {
 	var silent []raft.PeerID
 	for _, p := range listed.processes {
 		if !slices.Contains(d.Heard, p.ID) {
@@ -59,7 +59,7 @@ func (m *Loop) announce(d Decision, listed roster) {
 
 // conclude publishes what a round has left undone. It logs skipped groups once there is nothing
 // else to do or to wait for.
-func (r *round) conclude(plan balance.Plan, failure error) {
+func (r *round) publishResult(plan balance.Plan, failure error) {
 	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()

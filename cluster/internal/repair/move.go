@@ -15,7 +15,7 @@ import (
 )
 
 // carryOut returns the first failure of a step.
-func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
+func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
 		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
 	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, Drained: r.decision.Drained})

@@ -161,7 +161,7 @@ func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
 	var pulses sync.WaitGroup
 	pulses.Go(func() {
 		led := func(p Process) bool { return p.Pulse.Led }
-		a.Led = slices.ContainsFunc(m.look(context.Background(), others), led)
+		a.Led = slices.ContainsFunc(m.poll(context.Background(), others), led)
 	})
 	reports, _ := m.connect(others).survey(context.Background(), query)
 	pulses.Wait()

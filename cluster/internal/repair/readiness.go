@@ -171,7 +171,7 @@ func (r *Readiness) whyMissed(
 		case slices.Contains(voters, r.ID):
 			return [...]error{errLacking, errBroken, errBehind, errBehind}[own.Condition]
 		case r.awaits(voters, leader.Recovered(), a),
-			before && r.short(voters, false): // it is rebuilt in place
+			before && r.lostVoter(voters, false): // it is rebuilt in place
 			return errIncomplete
 		}
 		return nil
@@ -216,13 +216,13 @@ func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool
 	gone := func(id raft.PeerID) bool { return a.Reports[id] == nil }
 	return r.Empty && !r.wasReady && len(voters) > 0 && !slices.Contains(a.Drained, r.ID) &&
 		!slices.Contains(voters, r.ID) &&
-		(r.short(voters, recovered) || slices.ContainsFunc(voters, gone))
+		(r.lostVoter(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
 // short reports whether a voter was removed. Except after a recovery, an odd number is a setting:
 // this process may be the first with a higher one, and the groups grow only when the directory's
 // leader has that, too.
-func (r *Readiness) short(voters []raft.PeerID, recovered bool) bool {
+func (r *Readiness) lostVoter(voters []raft.PeerID, recovered bool) bool {
 	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }
 

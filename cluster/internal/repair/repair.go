@@ -101,14 +101,14 @@ func (m *Loop) Run(ctx context.Context) {
 		next := time.After(interval)
 		var listed roster
 		m.Read(func(s *directory.State) { listed = roster{s.Index, s.Paused, s.Processes()} })
-		processes := m.look(ctx, listed.processes)
+		processes := m.poll(ctx, listed.processes)
 		if ctx.Err() != nil {
 			return
 		}
 		watch.See(processes)
 		s := Situation{Decision: policy.Decide(processes, listed.paused),
 			Directory: uint64(listed.index), Pulses: pulses(processes)}
-		m.announce(s.Decision, listed)
+		m.publishDecision(s.Decision, listed)
 		if r != nil {
 			select {
 			case settled := <-r.ended:
@@ -136,7 +136,7 @@ func (m *Loop) Run(ctx context.Context) {
 }
 
 // look asks all processes for their pulse.
-func (m *Loop) look(ctx context.Context, listed []directory.Process) []Process {
+func (m *Loop) poll(ctx context.Context, listed []directory.Process) []Process {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()
 	processes := make([]Process, len(listed))

@@ -50,10 +50,10 @@ func (r *round) run(ctx context.Context) (settled bool) {
 	r.board.beginRound()
 	plan, err := r.plan(ctx)
 	if err == nil && len(plan.Steps) > 0 {
-		err = r.carryOut(ctx, plan)
+		err = r.execute(ctx, plan)
 	}
 	if ctx.Err() == nil {
-		r.conclude(plan, err)
+		r.publishResult(plan, err)
 	}
 	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.closing.Load()
 }

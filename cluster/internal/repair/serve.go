@@ -37,7 +37,7 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	planner := func(from raft.PeerID) error {
 		err := allow(from)
 		if n := m.Member(); err == nil && n != nil {
-			err = checkSide(n.Status().Configuration, from)
+			err = checkNotExcluded(n.Status().Configuration, from)
 		}
 		return err
 	}
@@ -46,7 +46,7 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 
 // checkSide refuses a process that a recovery of the directory has left out. The majority that was
 // given up may run again, and would move replicas by a plan of its own.
-func checkSide(directory raft.Configuration, from raft.PeerID) error {
+func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil
 	}

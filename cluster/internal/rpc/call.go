@@ -85,7 +85,7 @@ func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	if suspicion != nil && (l == nil || l.failure == nil && (!l.proven || l.provenAt < e.now-1)) {
 		if l, _ = e.link(peer); l != nil {
 			l.proven, l.failure = false, suspicion
-			l.greet()
+			l.ping()
 		}
 	}
 	if l == nil || l.failure == nil && !l.oneWay {
@@ -93,7 +93,7 @@ func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	}
 	if l.usedAt < e.now {
 		l.usedAt = e.now
-		l.greet()
+		l.ping()
 	}
 	return callError(peer, ErrNotServed, cmp.Or(l.failure, errOneWay))
 }

@@ -102,7 +102,7 @@ func New(o Options) (*Endpoint, error) {
 		e.cancel()
 		return nil, fmt.Errorf("register for requests of other processes: %w", err)
 	}
-	e.wg.Go(e.keepTime)
+	e.wg.Go(e.tickLoop)
 	return e, nil
 }
 
@@ -123,7 +123,7 @@ func (e *Endpoint) Close() {
 	e.linger(func() bool { return slices.ContainsFunc(told, (*link).sending) })
 	first := e.ctx.Err() == nil
 	e.cancel()
-	e.dismiss()
+	e.stopIdleWorkers()
 	for _, l := range e.links {
 		l.fail(raft.ErrStopped)
 	}
@@ -146,7 +146,7 @@ func (e *Endpoint) linger(lasts func() bool) {
 	}
 }
 
-func (e *Endpoint) keepTime() {
+func (e *Endpoint) tickLoop() {
 	for {
 		select {
 		case <-e.ctx.Done():
@@ -162,14 +162,14 @@ func (e *Endpoint) tick() {
 	defer e.mu.Unlock()
 	e.now++
 	e.stamps.tick()
-	e.dismiss()
+	e.stopIdleWorkers()
 	for _, r := range e.requests {
 		if e.now-r.askedAt > orphanTicks {
 			e.abandon(r)
 		}
 	}
 	for _, c := range e.calls {
-		c.link.await(c)
+		c.link.keepAlive(c)
 	}
 	for peer, l := range e.links {
 		if l.tick(); e.now-l.usedAt > idleTicks {
@@ -192,7 +192,7 @@ func (r receiver) StreamBroken(from raft.PeerID) {
 	for peer, l := range r.e.links {
 		if peer.ID == from {
 			l.proven = false
-			l.greet()
+			l.ping()
 		}
 	}
 }
@@ -220,7 +220,7 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		return nil, nil, err
 	}
 	back := e.links[from]
-	if back != nil && back.hear() {
+	if back != nil && back.recordIncoming() {
 		ack = whole(kindOneWay, 0, nil).append(ack)
 	}
 	for i := range b.frames {

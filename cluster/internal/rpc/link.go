@@ -43,7 +43,7 @@ type link struct {
 
 	stamp stamp // of the last batch, but with the last token
 
-	greeting bool // a batch is due, even an empty one
+	pingDue  bool // a batch is due, even an empty one
 	notes    []frame
 	queues   []*queue
 	turn     int // among the queues
@@ -116,7 +116,7 @@ func (l *link) queue(service string, requests bool) *queue {
 func (l *link) push(o *outgoing) {
 	o.queue.waiting = append(o.queue.waiting, o)
 	if !l.proven {
-		l.greet()
+		l.ping()
 	}
 	l.wake()
 }
@@ -129,20 +129,20 @@ func (l *link) notify(kind byte, id uint64) {
 }
 
 // greet makes sure that something is on its way, which the peer must acknowledge.
-func (l *link) greet() {
+func (l *link) ping() {
 	if len(l.flights) == 0 {
-		l.greeting = true
+		l.pingDue = true
 		l.wake()
 	}
 }
 
 // hear notes a batch of the peer, and reports whether the other direction has failed. Then it tries
 // that again.
-func (l *link) hear() (failed bool) {
+func (l *link) recordIncoming() (failed bool) {
 	l.heard++
 	if l.oneWay = false; l.failure != nil {
 		l.usedAt = l.e.now
-		l.greet()
+		l.ping()
 	}
 	return l.failure != nil
 }
@@ -152,14 +152,14 @@ func (l *link) leaving() bool { return l.e.now < l.leavingUntil }
 
 // await is called in each tick for a call in progress. It keeps the request alive at the peer, and
 // finds out if the peer is gone or the reply is lost.
-func (l *link) await(c *call) {
+func (l *link) keepAlive(c *call) {
 	l.usedAt = l.e.now
 	age := l.e.now - c.beganAt
 	if age%patienceTicks == 2 && c.delivered() {
 		l.notify(kindProbe, c.id)
 	}
 	if age >= 2 {
-		l.greet()
+		l.ping()
 	}
 }
 
@@ -175,7 +175,7 @@ func (l *link) tick() {
 	// The next request should not be the one to find out that the peer is gone.
 	calling := slices.ContainsFunc(l.queues, func(q *queue) bool { return q.requests })
 	if calling && l.proven && now-l.provenAt >= patienceTicks {
-		l.greet()
+		l.ping()
 	}
 }
 
@@ -198,7 +198,7 @@ func (l *link) fail(cause error) {
 		f.cancel()
 	}
 	clear(l.flights)
-	l.proven, l.failure, l.greeting, l.notes, l.queues = false, cause, false, nil, nil
+	l.proven, l.failure, l.pingDue, l.notes, l.queues = false, cause, false, nil, nil
 }
 
 func (l *link) ready(q *queue) bool { return len(q.waiting) > 0 && (l.proven || !q.requests) }
@@ -209,7 +209,7 @@ func (l *link) hasWork() bool {
 			return true
 		}
 	}
-	return l.greeting || len(l.notes) > 0
+	return l.pingDue || len(l.notes) > 0
 }
 
 func (l *link) canSend() bool {
@@ -263,7 +263,7 @@ func (l *link) send() {
 
 		e.mu.Lock()
 		if l.flights[f] {
-			l.land(f, ack, err)
+			l.finishFlight(f, ack, err)
 		}
 		if again = l.canSend(); again {
 			l.starting = true
@@ -286,7 +286,7 @@ func (l *link) nextStamp() stamp {
 // fill appends frames to a batch. The queues take turns, and so do the bodies in each.
 func (l *link) fill(f *flight, b []byte) []byte {
 	room := func() int { return transport.MaxRequestBytes - frameOverhead - len(b) }
-	l.greeting = false
+	l.pingDue = false
 	for ; len(l.notes) > 0 && room() > 0; l.notes = l.notes[1:] {
 		b = l.notes[0].append(b)
 	}
@@ -339,7 +339,7 @@ func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 }
 
 // land handles the end of a flight.
-func (l *link) land(f *flight, ack batch, err error) {
+func (l *link) finishFlight(f *flight, ack batch, err error) {
 	e := l.e
 	if err != nil {
 		absent := errors.Is(err, transport.ErrNoMember)

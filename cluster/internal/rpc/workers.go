@@ -16,7 +16,7 @@ func (e *Endpoint) spawn(f func()) {
 			f()
 			e.mu.Lock()
 			if e.idle = append(e.idle, next); e.ctx.Err() != nil {
-				e.dismiss()
+				e.stopIdleWorkers()
 			}
 			e.mu.Unlock()
 		}
@@ -24,7 +24,7 @@ func (e *Endpoint) spawn(f func()) {
 }
 
 // dismiss ends the goroutines that wait for work.
-func (e *Endpoint) dismiss() {
+func (e *Endpoint) stopIdleWorkers() {
 	for _, next := range e.idle {
 		close(next)
 	}
