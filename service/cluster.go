@@ -15,22 +15,22 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// never is the DeadAfter of a cluster that replaces nobody. To package cluster, 0 is the default.
+// never is a DeadAfter that disables replacements. Package cluster would take 0 to mean its default.
 const never = 100 * 365 * 24 * time.Hour
 
-// RunCluster is [Run] for a service with many groups, which routes creates, deletes and calls by
-// name. It runs one process of a [cluster.Cluster], with the same flags, safe defaults, probes and
-// graceful shutdown. The routes below /raft/ are those of [admin.ClusterHandler]. A program that
-// does not call RunCluster does not link the cluster's code.
+// RunCluster is [Run] for a service with many groups, which the program's handlers create, delete and call by name. It
+// runs one process of a [cluster.Cluster], with the same flags, safe defaults, probes and graceful shutdown. The routes
+// below /raft/ are those of [admin.ClusterHandler]. A program that does not call RunCluster does not link the cluster's
+// code.
 //
 // --voters is the number of replicas of each group, and "--label zone=NAME" names the zone. With
 // seeds, the process joins the cluster, or waits for "raftctl bootstrap". Meanwhile its readiness
 // probe fails, and calls to the cluster wait. Without seeds it is a cluster of one, which
 // RunCluster allows only on loopback.
 //
-// The options in Config.Node that are about a group, such as Snapshot, apply to every group. Group,
-// Peers, Learners, Store, Snapshots and Witness must not be set. The functions in adjust may
-// change what RunCluster has made of the Config, for instance to raise MaxGroups.
+// The options in Config.Node that are about a group, such as Snapshot, apply to every group. Group, Peers, Learners,
+// Store, Snapshots and Witness must not be set. The functions in adjust may change the options that RunCluster has
+// derived from the Config, for instance to raise MaxGroups.
 func RunCluster[S any](
 	ctx context.Context, config *Config, app *typed.App[S],
 	routes func(*cluster.Cluster, *http.ServeMux),
@@ -76,7 +76,7 @@ func (c *Config) checkCluster() error {
 	return nil
 }
 
-// adjustedOptions lets the program change the options, and then adds what depends on its choices.
+// adjustedOptions applies the program's adjust functions, and then adds the defaults that depend on their result.
 func (c *Config) adjustedOptions(
 	adjust ...func(*node.HostOptions, *cluster.Options),
 ) (node.HostOptions, cluster.Options) {
@@ -94,7 +94,7 @@ func (c *Config) adjustedOptions(
 	return host, opts
 }
 
-// clusterOptions divides a Config that is complete among the process, the cluster and each group.
+// clusterOptions splits a completed Config into options for the Host, the cluster and each group.
 func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	n, a := &c.Node, &c.Autopilot
 	host := node.HostOptions{
@@ -110,7 +110,7 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 			own := *n
 			own.ID, own.Cluster, own.Dir, own.Transport, own.Logger = "", "", "", nil, nil
 			own.ElectionTimeout, own.HeartbeatInterval, own.SuspicionTimeout = 0, 0, 0
-			own.Labels = nil // they describe the process, and would be stored once for each group
+			own.Labels = nil // labels describe the process; don't store a copy in each group
 			own.Group, own.StateMachine = o.Group, o.StateMachine
 			*o = own
 		},
@@ -118,7 +118,7 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	if c.isAlone() {
 		opts.Seeds, opts.Replicas = []string{n.Transport.Addr()}, 1
 		if opts.Admit == nil {
-			opts.Admit = autopilot.AdmitAll // on loopback
+			opts.Admit = autopilot.AdmitAll // safe, because a cluster of one runs only on loopback
 		}
 	}
 	return host, opts

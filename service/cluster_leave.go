@@ -13,11 +13,12 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 )
 
-// drainedFile, in a process's directory, says that the process has drained itself. Unlike an
-// operator's drain, that ends when it runs again.
+// drainedFile is a file in the data directory which records that the process has drained itself. Unlike an operator's
+// drain, such a drain is undone when the process starts again.
 const drainedFile = "drained"
 
-// runProcess lets a process of a cluster leave, and take replicas again if it has left before.
+// runProcess returns the lifecycle functions for a process of a cluster. In the background it undoes a drain from an
+// earlier run, so that the process gets replicas again.
 func runProcess(process *cluster.Cluster, dir string) *running {
 	c := clusterhealth.Unwrap(process)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -50,14 +51,14 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 			return err
 		}
 	}
-	// The directory refuses a process that it does not list yet.
+	// Retry, because the directory group rejects a process that it does not list yet.
 	for err := c.Drain(ctx, self, false); err != nil; err = c.Drain(ctx, self, false) {
 		if !pause(ctx, askPause) {
 			return err
 		}
 	}
 	for {
-		// A group that is being created is listed before it is stored.
+		// Check the directory group too: it lists a new group's replicas before they are stored.
 		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
 		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), countStored(c)
 		if !placed && stored == 0 {
@@ -79,7 +80,7 @@ func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	}
 	for pause(ctx, askPause) {
 		if c.Undrain(ctx, c.Host().ID()) == nil {
-			_ = os.Remove(file) // if it stays, the next start repeats this
+			_ = os.Remove(file) // if this fails, the next start undrains again
 			return
 		}
 	}

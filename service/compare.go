@@ -15,7 +15,7 @@ const compareAfter = time.Hour
 // comparison would cost.
 type comparer interface{ CompareAfterChanges(about time.Duration) }
 
-// compareByDefault sees to the comparisons of a member, unless they were set or turned off.
+// compareByDefault enables the default comparisons of the members' states, unless they are configured or disabled.
 func (c *Config) compareByDefault(o *node.Options) {
 	if o.VerifyInterval != 0 || c.neverVerify || o.Witness {
 		return

@@ -35,7 +35,7 @@ type Config struct {
 
 	// Addr is the host:port at which other members reach this one. Default 127.0.0.1:7000.
 	Addr string
-	// Listen is the host:port on which this member listens for them. Default: Addr.
+	// Listen is the host:port on which this member listens for other members. Default: Addr.
 	Listen string
 	// HTTP is the host:port for clients, probes and operators. Default 127.0.0.1:8080.
 	HTTP string
@@ -57,24 +57,23 @@ type Config struct {
 	// routes serve only the user that the process runs as; on other systems than Linux, every local
 	// user. So set it if there is a proxy in front.
 	Password string
-	// Authorize decides on those requests instead of Password, see [admin.WithAuthorize].
+	// Authorize, if set, authorizes requests below /raft/ instead of Password; see [admin.WithAuthorize].
 	Authorize func(*http.Request) error
 
-	// Metrics, if set, returns what serves /raft/metrics, which is guarded like the other routes
-	// there. It is called with nil when the port opens, and again with the *node.Node, the
-	// *cluster.Cluster or the Backend of [Server.Serve]. The function Handler of the module
-	// contrib/prometheus fits.
+	// Metrics, if set, returns the handler for /raft/metrics, which is guarded like the other admin routes. It is
+	// called with nil when the port opens, and again with the *node.Node, the *cluster.Cluster or the Backend of
+	// [Server.Serve]. You can use the function Handler of the module contrib/prometheus.
 	Metrics func(Backend) http.Handler
-	// MetricsPassword opens /raft/metrics, too, and nothing else. Give it to a scraper in place of
-	// Password, with which it could read and replace all data.
+	// MetricsPassword grants access only to /raft/metrics. Give it to a scraper in place of Password, with which the
+	// scraper could read and replace all data.
 	MetricsPassword string
 
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
 	// ends with an error when the group has no quorum. For a stream, use [StreamContext]. With 0 there
 	// is no limit, unless a handler sets one; [Flags] sets 10s.
 	//
-	// A client that takes less than 64 KiB of a response in six times that time, or in five seconds
-	// if that is longer, is dropped. A route lifts this limit by setting its own write deadline with
+	// A client is disconnected if it reads less than 64 KiB of a response in six times RequestTimeout, or in five
+	// seconds if that is longer. A route lifts this limit by setting its own write deadline with
 	// [http.ResponseController].
 	RequestTimeout time.Duration
 	// RequestBodyLimit is how many bytes the program's own routes read of a request. Beyond that,
@@ -82,16 +81,16 @@ type Config struct {
 	// 32 MiB, or eight times Node.MaxCommandBytes if that is more. A negative number is no limit.
 	// [StreamContext] lifts the limit for one route.
 	RequestBodyLimit int64
-	// Drain is for how long a process that was told to stop fails its readiness probe and still
-	// serves. Make it longer than your load balancer needs to notice.
+	// Drain is how long a stopping process keeps serving while its readiness probe fails. Make it longer than your load
+	// balancer needs to notice the failing probe.
 	Drain time.Duration
 
 	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
 	// the label [admin.URLLabel] unless they are set. A Transport of your own takes the place of
 	// Addr and Listen, and its TLS is up to you. The default Logger is [slog.Default].
 	//
-	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed,
-	// unless that would hold up commands for more than 50 ms. A negative one turns that off.
+	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed, unless that would block
+	// commands for more than 50 ms. A negative VerifyInterval disables the comparisons.
 	//
 	// With Node.Witness, the process has no state and none of the program's routes; see [Run].
 	Node node.Options
@@ -99,15 +98,15 @@ type Config struct {
 	// the machines wait until an operator runs "raftctl bootstrap".
 	Autopilot autopilot.Options
 
-	holdVersion  *uint32 // the highest Node.Version; nil: no limit
-	witnessLimit int64   // Node.Snapshot.CatchUpBytes, only for a witness; 0: not set
-	neverVerify  bool    // not by default either
-	environment  error   // what Flags could not read
+	holdVersion  *uint32 // upper limit for Node.Version, or nil
+	witnessLimit int64   // overrides Node.Snapshot.CatchUpBytes on a witness, unless it is 0
+	neverVerify  bool    // disables even the default comparisons of states
+	environment  error   // errors from reading environment variables in Flags
 	commandLine  *commandLine
 }
 
-// ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. The options
-// follow those that c stands for. The caller closes the transport after its members have stopped.
+// ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. opts are applied after the
+// options derived from c. The caller closes the transport after its members have stopped.
 //
 // It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set.
 func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transport, error) {
@@ -138,7 +137,7 @@ func (c *Config) tlsFiles() (certificate, key, authorities string) {
 	return in("tls.crt"), in("tls.key"), in("ca.crt")
 }
 
-// check returns what is wrong for every part.
+// check validates the settings that both the transport and the HTTP server depend on.
 func (c *Config) check() error {
 	errs := []error{c.environment, c.commandLine.check()}
 	if c.Name == "" {
@@ -172,7 +171,7 @@ func (c *Config) checkRaft() error {
 	return nil
 }
 
-// checkAddresses finds typing mistakes, which would otherwise pass for hosts beyond loopback.
+// checkAddresses detects malformed addresses, which would otherwise be reported as hosts beyond loopback.
 func (c *Config) checkAddresses() error {
 	var errs []error
 	check := func(flag string, addrs ...string) {
@@ -195,7 +194,7 @@ func (c *Config) checkAddresses() error {
 	return errors.Join(errs...)
 }
 
-// checkListener finds typing mistakes in an address to listen on, whose host may be empty.
+// checkListener validates an address to listen on, whose host may be empty.
 func checkListener(flag, addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -223,7 +222,7 @@ func (c *Config) checkHTTP() error {
 		errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and requests and the password "+
 			"would travel in plain text: use --tls, or --plain-http on a network that you trust", far))
 	}
-	// A machine that is reached from elsewhere in any way may have a proxy before its HTTP port.
+	// If any address is reachable from other machines, there may be a proxy in front of the HTTP port.
 	addrs := []string{c.HTTP, c.Addr, c.Listen}
 	if u, err := url.Parse(c.Node.Labels[admin.URLLabel]); err == nil && u.Host != "" {
 		addrs = append(addrs, net.JoinHostPort(u.Hostname(), u.Port()))

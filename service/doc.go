@@ -18,10 +18,10 @@
 //
 // # Safe defaults
 //
-// Beyond loopback a process refuses to start without TLS, unless it is asked for plain text, and
-// without a password for the admin routes. It never bootstraps a group there by itself. The
-// program's own routes are open to whoever reaches the port: authenticate their clients yourself.
-// Their time, the size of their requests and the time for reading a response are bounded.
+// On an address other than loopback, a process refuses to start without TLS, unless plain text is requested, and
+// without a password for the admin routes. It never bootstraps a group there by itself. The program's own routes are
+// open to whoever reaches the port: authenticate their clients yourself. The duration and size of their requests, and
+// the time for reading a response, are limited.
 //
 // # Advanced use
 //

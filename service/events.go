@@ -18,14 +18,13 @@ import (
 //		service.Events(w, r, changes, n, r.FormValue("prefix"))
 //	})
 //
-// The data of each event is a [typed.Event] as JSON, and its id is the cursor. The stream begins
-// after the cursor in the header Last-Event-ID, or else in the parameter "after", or else at the
-// end of the feed. So a client that reconnects to any member misses nothing. While nothing happens,
-// a bare id comes every few seconds. An event whose value JSON can't encode, such as NaN, has
-// "error" instead of "value".
+// The data of each event is a [typed.Event] as JSON, and its id is the cursor. The stream begins after the cursor in
+// the header Last-Event-ID, or else in the parameter "after", or else at the end of the feed. So a client that
+// reconnects to any member misses nothing. While the feed is idle, an id without data is sent every few seconds. An
+// event whose value JSON can't encode, such as NaN, has "error" instead of "value".
 //
-// A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later
-// one ends the stream with an event of the type "error", whose data is that same JSON.
+// A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later failure ends the
+// stream with an event of the type "error", whose data is the JSON that Reply would write.
 //
 // A script in a web page sees neither a bare id nor a status. So with the parameter "cursors=true",
 // an event of the type "cursor" replaces each bare id, and the stream answers a cursor that can't be
@@ -35,7 +34,8 @@ func Events[T any](
 ) {
 	query := r.URL.Query()
 	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after")))
-	// The two types of events are optional, because other readers may take every data line for an event of the feed.
+	// The event types "cursor" and "expired" are opt-in, because other clients may take every data line for a feed
+	// event.
 	forScript := query.Get("cursors") == "true"
 	ctx, begun := StreamContext(r), false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
@@ -71,7 +71,7 @@ func Events[T any](
 func setStreamHeaders(h http.Header) {
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // or nginx holds the events back
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 }
 
 // writeFailureEvent writes the last event of a stream.
@@ -81,13 +81,12 @@ func writeFailureEvent(w http.ResponseWriter, eventType string, err error) {
 	_, _ = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", eventType, data)
 }
 
-// eventsText returns a batch as a part of a stream. JSON has no line breaks, so no value can end
-// its event early.
+// eventsText formats a batch as server-sent events. The JSON has no line breaks, so no value can end its event early.
 func eventsText[T any](batch typed.Batch[T], forScript bool) (text []byte) {
 	var last typed.Cursor
 	for _, e := range batch.Events {
 		data, err := json.Marshal(e)
-		if err != nil { // to end the stream would keep every client from all later events
+		if err != nil { // send a placeholder: ending the stream would block all later events
 			data, _ = json.Marshal(unwrittenEvent{e.Cursor, e.Time, e.Key, // these can always be encoded
 				"its value can't be written as JSON: " + err.Error()})
 		}

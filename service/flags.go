@@ -69,7 +69,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 		name, path := c.variable(f.Name), f.Name == "dir" || f.Name == "tls"
 		set.Var(setting{f.Value, c.commandLine, path}, f.Name, f.Usage+" [$"+name+"]")
 		if f.DefValue == "false" || f.DefValue == "0s" {
-			set.Lookup(f.Name).DefValue = "" // not worth a word in the help
+			set.Lookup(f.Name).DefValue = "" // omit the default from the help text
 		}
 		if value := os.Getenv(name); clean(value) != "" {
 			if err := (setting{f.Value, nil, path}).Set(value); err != nil {
@@ -81,7 +81,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	return c
 }
 
-// readSecret returns the value of a variable, or else the text of the file that another one names.
+// readSecret returns the service's environment variable for name, or else the content of the file in JRAFT_<NAME>_FILE.
 func (c *Config) readSecret(name string) string {
 	fileVariable := variableName("jraft_" + name + "_file")
 	secret, file := os.Getenv(c.variable(name)), clean(os.Getenv(fileVariable))
@@ -153,7 +153,8 @@ var (
 	labelInList    = regexp.MustCompile(`^[\w./-]+=[^=]*$`)
 )
 
-// setLabel takes a list if each of its items is a label. Otherwise the value has the separators.
+// setLabel parses --label. text is a list if every item has the form key=value. Otherwise it is one label whose value
+// contains the separators.
 func (c *Config) setLabel(text string) error {
 	list := labelSeparator.Split(labelEquals.ReplaceAllString(strings.TrimRight(text, ",;"), "="), -1)
 	if slices.ContainsFunc(list, func(item string) bool { return !labelInList.MatchString(item) }) {
@@ -174,8 +175,8 @@ func (c *Config) setLabel(text string) error {
 
 var separator = regexp.MustCompile(`\s*,\s*|\s+`)
 
-// setSeeds keeps an empty item, which the autopilot refuses: it is what an unset variable leaves of
-// a seed.
+// setSeeds parses --seeds. It keeps empty items, so that the autopilot rejects them: they usually come from an unset
+// shell variable.
 func (c *Config) setSeeds(list string) error {
 	list = strings.TrimSuffix(list, ",")
 	c.Autopilot.Seeds = separator.Split(strings.TrimSpace(list), -1)

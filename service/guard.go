@@ -18,7 +18,7 @@ import (
 // guard decides who may use the routes below /raft/.
 type guard struct {
 	authorize func(*http.Request) error
-	local     bool // it asks for no secret
+	local     bool // no password is required
 }
 
 func (s *Server) newGuard() guard {
@@ -33,7 +33,8 @@ func (s *Server) newGuard() guard {
 		}
 		return guard{authorize: c.checkPassword}
 	}
-	// All addresses are on loopback. A proxy on this machine need not say that it is one.
+	// Without a password, all addresses are on loopback. But a local proxy may forward remote requests without
+	// identifying itself, so also check the connecting user.
 	check := c.checkUser
 	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
 		check = c.checkLocal
@@ -55,13 +56,13 @@ func (c *Config) checkPassword(r *http.Request) error {
 	return nil
 }
 
-// hasPassword also takes the password without the newline or the quotes that a file has added.
+// hasPassword reports whether r carries the password, with or without the newline or quotes that a file may have added.
 func hasPassword(r *http.Request, password string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		_, given, _ = r.BasicAuth()
 	}
-	got, matches := sha256.Sum256([]byte(given)), 0 // hashes are of equal length
+	got, matches := sha256.Sum256([]byte(given)), 0 // hash, so that the compared values have equal length
 	for _, form := range []string{password, trim(password), clean(password)} {
 		want := sha256.Sum256([]byte(form))
 		matches |= subtle.ConstantTimeCompare(got[:], want[:])
@@ -69,7 +70,7 @@ func hasPassword(r *http.Request, password string) bool {
 	return matches == 1 && given != ""
 }
 
-// checkLocal refuses requests that come from another machine, also if a proxy on this one says so.
+// checkLocal rejects requests from another machine, including those that have the forwarding headers of a local proxy.
 func (c *Config) checkLocal(r *http.Request) error {
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
 	local := client.Addr().IsLoopback()
@@ -83,8 +84,8 @@ func (c *Config) checkLocal(r *http.Request) error {
 	return nil
 }
 
-// checkUser also refuses a connection whose other end belongs to another user than this process.
-// Root is no exception, because many proxies run as root.
+// checkUser is like checkLocal, but also rejects a client that runs as another OS user than this process. Root is no
+// exception, because many proxies run as root.
 func (c *Config) checkUser(r *http.Request) error {
 	if err := c.checkLocal(r); err != nil {
 		return err

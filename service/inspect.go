@@ -20,8 +20,8 @@ func (c *Config) arguments() []string {
 // inspects reports whether the program was started to print or verify data, and not to run a member.
 func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 
-// inspect carries out that command. It uses no setting but the version, so it also works where a member could not start.
-// It never calls a state machine that is not from package typed, because that one may have files of its own.
+// inspect runs the "inspect" subcommand. It uses no setting but the version, so it also works where a member could not
+// start. It calls only state machines of package typed, because others may have files of their own.
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Printable)

@@ -14,18 +14,18 @@ import (
 //
 //	job, err := enqueue.Do(r.Context(), n, payload, service.Key(r, user))
 //
-// Keys count within their scope. Pass the user whom you have authenticated, so that no client can
-// get another's result by guessing its key. Pass "" if all clients trust each other.
+// Keys are unique within their scope. Pass the user whom you have authenticated, so that no client can get another's
+// result by guessing its key. Pass "" if all clients trust each other.
 //
-// The key may be in quotes, as the IETF's draft has it, or bare: "k1" and k1 are the same. In the
-// empty scope, a bare key is the same as typed.Key of the header. Whoever changes the scope or the
-// form of keys in a running service has the retries that cross that upgrade applied again.
+// The key may be quoted, as in the IETF's draft, or bare: "k1" and k1 are the same. In the empty scope, a bare key is
+// the same as typed.Key of the header. If an upgrade changes the scope or the form of keys, a request that is retried
+// across that upgrade is applied again.
 //
 // If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey].
 func Key(r *http.Request, scope string) typed.DoOption {
 	key := requestKey(r)
 	if key != "" && scope != "" {
-		key = scope + "\x00" + key // net/http lets no header contain that byte
+		key = scope + "\x00" + key // net/http rejects headers that contain this byte
 	}
 	var expires time.Time
 	if date := r.Header.Get(expiresHeader); date != "" {
@@ -74,7 +74,7 @@ func answersWriteWithKey(w http.ResponseWriter) bool {
 	}
 }
 
-// quotedKey is a string of RFC 8941, with any parameters.
+// quotedKey matches a string as defined by RFC 8941, with optional parameters.
 var (
 	quotedKey   = regexp.MustCompile(`^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$`)
 	unescapeKey = strings.NewReplacer(`\"`, `"`, `\\`, `\`)

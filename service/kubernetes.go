@@ -23,15 +23,15 @@ import (
 const (
 	// statefulSetVariable is "true" in the pods of deploy/chart.
 	statefulSetVariable = "JRAFT_STATEFULSET"
-	// ticketFile, in the member's directory, has the ticket of a statefulset.Permit.
+	// ticketFile is the file in the data directory that stores the ticket for a statefulset.Permit.
 	ticketFile = "bootstrap-ticket"
 
-	// askPause is the time before each question to Kubernetes. See statefulset.Facts for its minimum.
+	// askPause is the delay before each request to Kubernetes. See statefulset.Facts for its minimum.
 	askPause = time.Second
-	// blindTime is for how long a stop waits for the first answer of Kubernetes, or for the end of
-	// statefulset.ErrGone.
+	// blindTime is how long a stopping pod waits for the first answer from Kubernetes, or for statefulset.ErrGone to
+	// clear.
 	blindTime = 15 * time.Second
-	// permitPause is the time between two looks at the permit, once the group exists.
+	// permitPause is the interval between checks of the bootstrap permit, once the group exists.
 	permitPause = 20 * time.Second
 )
 
@@ -47,12 +47,12 @@ type pod struct {
 	kubernetes
 	log      *slog.Logger
 	dir      string
-	shutdown time.Duration // the longest that Server.Serve needs for it
+	shutdown time.Duration // the longest that Server.Serve takes to shut down
 
-	// Only the goroutine that stops the process uses these.
+	// Only the goroutine that stops the process uses the following fields.
 	facts statefulset.Facts
-	told  time.Time // to stop
-	there time.Time // when the StatefulSet was last not said to be gone
+	told  time.Time // when the pod was asked to stop
+	there time.Time // the last time that View did not return ErrGone
 }
 
 // openPod returns nil outside a StatefulSet. Otherwise it also returns options for the transport.
@@ -60,7 +60,7 @@ func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
 	if is, _ := truthOf(os.Getenv(statefulSetVariable)); !is {
 		return nil, nil, nil
 	}
-	if c.Node.Witness { // all pods have the same settings, and must become ready
+	if c.Node.Witness { // all pods share their settings, and a witness never becomes ready
 		return nil, nil, fmt.Errorf("service: a pod of the chart can't be a witness: run the witness "+
 			"outside the StatefulSet, without %s", statefulSetVariable)
 	}
@@ -89,8 +89,8 @@ func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	}
 }
 
-// bootstrap has the first pod order the bootstrap, if it has the permit or can claim it. Once its
-// member runs, it uses up any new permit: a tool that replaces the ConfigMap makes one.
+// bootstrap runs on pod 0, and bootstraps the group if the pod holds the permit or can claim it. Once the member runs,
+// it keeps claiming any new permit, which appears when a tool replaces the ConfigMap.
 func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	for logged := false; ; logged = true {
 		err := p.tryBootstrap(ctx, pilot.Bootstrap)
@@ -103,7 +103,7 @@ func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	}
 	for pause(ctx, permitPause) {
 		if pilot.Node() != nil {
-			_ = p.tryBootstrap(ctx, pilot.Bootstrap) // the next look repeats it
+			_ = p.tryBootstrap(ctx, pilot.Bootstrap) // retried in the next iteration
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 		if err != nil {
 			return err
 		}
-		stored, _ := os.ReadFile(file) // a ticket that is lost founds nothing
+		stored, _ := os.ReadFile(file) // without its ticket the pod does not bootstrap, which is safe
 		switch permit.Next(string(stored)) {
 		case statefulset.Join:
 			return nil
@@ -148,7 +148,7 @@ func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
 	p.facts.Leaving = action == statefulset.Leave
 }
 
-// leave hands over what the process has, if awaitTurn has decided so.
+// leave hands over the process's votes and replicas, if awaitTurn has decided that the pod leaves.
 func (p *pod) leave(r *running) {
 	if !p.facts.Leaving {
 		return
@@ -171,8 +171,8 @@ func (p *pod) leave(r *running) {
 	p.log.Info("service: this pod has left, and its volume is no longer needed")
 }
 
-// decideWhile returns the first action that differs from the given one, or Stop when ctx ends.
-// While Kubernetes does not answer, it goes by the last answer.
+// decideWhile polls Kubernetes until the decided action differs from same, and returns that action, or Stop when ctx
+// ends. While Kubernetes does not answer, it uses the last answer.
 func (p *pod) decideWhile(
 	ctx context.Context, same statefulset.Action, pilot *autopilot.Pilot,
 ) statefulset.Action {
@@ -187,7 +187,7 @@ func (p *pod) decideWhile(
 			continue
 		case err == nil:
 			f.See(view, time.Now())
-			f.Members, f.Trouble = look(pilot.Node())
+			f.Members, f.Trouble = checkOtherMembers(pilot.Node())
 		case f.Pods != nil && time.Since(p.there) < blindTime:
 			f.Trouble = err.Error()
 		case time.Since(p.told) < blindTime:
@@ -210,8 +210,8 @@ func (p *pod) decideWhile(
 	return statefulset.Stop
 }
 
-// look counts the members, and returns a reason for which this one can't count on another, or "".
-func look(n *node.Node) (members int, trouble string) {
+// checkOtherMembers counts the members of n's group, and describes a problem of another member, if there is any.
+func checkOtherMembers(n *node.Node) (members int, trouble string) {
 	if n == nil {
 		return 0, ""
 	}
@@ -228,7 +228,7 @@ func look(n *node.Node) (members int, trouble string) {
 	return members, ""
 }
 
-// pause reports whether a time has passed before ctx has ended.
+// pause sleeps for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -238,13 +238,13 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// writeFile returns when a file and its directory are durable.
+// writeFile replaces a file, and syncs both the file and its directory.
 func writeFile(name string, text []byte) error {
 	files := vfs.OS()
 	if err := files.MkdirAll(filepath.Dir(name)); err != nil {
 		return err
 	}
-	_ = files.Remove(name) // if it stays, Create fails
+	_ = files.Remove(name) // if this fails, Create reports the error
 	f, err := files.Create(name)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 
 const metricsPath = adminPath + "/metrics"
 
-// handleMetrics has Config.Metrics describe a backend, or only the process if that is nil.
+// handleMetrics installs the handler of Config.Metrics for b. If b is nil, the metrics cover only the process.
 func (s *Server) handleMetrics(b Backend) {
 	if s.config.Metrics == nil {
 		return

@@ -40,13 +40,13 @@ import (
 // A request with an idempotency key may be the retry of one that was applied. So it gets "maybe"
 // instead of "no", unless the group has looked its key up.
 //
-// A proxy makes up statuses of its own, also 503, when a member ends after it has applied a write.
-// So tell clients that only "changed": "no" in the body means that the request has changed nothing,
-// and that they repeat any other failure only with the same idempotency key.
+// A proxy generates its own statuses, including 503, when a member crashes after it has applied a write. So tell
+// clients that only "changed": "no" in the body means that the request has changed nothing, and that they must repeat
+// any other failure only with the same idempotency key.
 func Reply[T any](w http.ResponseWriter, value T, err error) {
 	if err == nil {
 		if err = write(w, http.StatusOK, value); err != nil {
-			// Not wrapped, or it could pass for a mistake in the request's JSON.
+			// Don't wrap err, or classify could take it for invalid JSON in the request.
 			err = fmt.Errorf("service: the result can't be written as JSON: %v", err)
 		}
 	}
@@ -82,8 +82,8 @@ type failure struct {
 	Next    string `json:"next,omitempty"`
 }
 
-// allowForEarlierAttempt corrects the failure of a request whose key was not looked up. A client that took "no" for the
-// fate of its operation would begin it again under a new key.
+// allowForEarlierAttempt changes "no" to "maybe" for a request whose idempotency key was not looked up. An earlier
+// attempt may have been applied, and after "no" the client would start over with a new key.
 func (f *failure) allowForEarlierAttempt() {
 	if f.Changed == "no" {
 		f.Changed = "maybe"
@@ -91,7 +91,7 @@ func (f *failure) allowForEarlierAttempt() {
 	}
 }
 
-// refusals are the reasons for which a command was not applied, and would not be on a second try.
+// refusals lists the errors for which a command was not applied, and an immediate retry would fail too.
 var refusals = []struct {
 	cause  error
 	status int
@@ -149,10 +149,11 @@ func classify(err error) (status int, changed, next string) {
 	case !isRaft && isBadJSON(err):
 		return http.StatusBadRequest, "no", "correct the request"
 	case err == io.EOF, err == io.ErrUnexpectedEOF:
-		// So json.Decoder reports a body that is empty or cut short. Other readers do, too.
+		// json.Decoder, like other readers, returns these errors for an empty or truncated body.
 		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrKeyReused):
-		// An earlier release may have made another command of this very request.
+		// This may still be a retry: an earlier release of the program may have built a different command from the same
+		// request.
 		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
 			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
 	case errors.As(err, new(bridge.KeyExpired)):
@@ -176,7 +177,7 @@ func classify(err error) (status int, changed, next string) {
 		}
 		return http.StatusServiceUnavailable, changed, "repeat the request, on any member"
 	case outcome == raft.Committed && !interrupted(err):
-		// A client that repeated it until its key had expired would apply it again.
+		// Discourage retries: a client that retried until its key expired would apply the command again.
 		return http.StatusInternalServerError, changed, "don't repeat the request: read the state"
 	case isRaft || raft.IsTimeout(err):
 		return http.StatusGatewayTimeout, changed,
@@ -198,7 +199,7 @@ func interrupted(err error) bool {
 		errors.Is(err, raft.ErrRemoved)
 }
 
-// write writes nothing if it returns an error.
+// write sends body as JSON with the given status. If it returns an error, it has written nothing.
 func write[T any](w http.ResponseWriter, status int, body T) error {
 	text, err := json.Marshal(body)
 	if err != nil {

@@ -7,14 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// The default of [Config].RequestBodyLimit is far above what a command can hold, because a form or
-// JSON may take several times the room of its content.
+// The default of [Config].RequestBodyLimit is far above the maximum size of a command, because a form or JSON may be
+// several times larger than its content.
 const (
 	leastBodyLimit = 32 << 20
 	bodyPerCommand = 8
 )
 
-// bodyLimit returns a negative number for no limit.
+// bodyLimit returns the maximum size of a request's body, or a negative number if there is no limit.
 func (c *Config) bodyLimit() int64 {
 	if c.RequestBodyLimit != 0 {
 		return c.RequestBodyLimit
@@ -22,8 +22,8 @@ func (c *Config) bodyLimit() int64 {
 	return max(leastBodyLimit, bodyPerCommand*int64(c.Node.MaxCommandBytes))
 }
 
-// requestBody bounds the body of a request. It fails in Read, and not before the handler runs, so
-// that a route can lift the limit. But it reads nothing of a body that is announced as too long.
+// requestBody limits the size of a request's body. It fails in Read rather than before the handler runs, so that a
+// route can lift the limit. If Content-Length exceeds the limit, the first Read fails.
 type requestBody struct {
 	io.ReadCloser
 	announced, limit int64

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// A client must take each piece of a response within some request timeouts: a minute by default.
-// There is no limit for the whole, so a download or a stream lasts as long as its client reads.
+// A client must read each piece of a response within a few request timeouts, which is a minute by default. There is no
+// limit for the whole response, so a download or a stream lasts as long as its client reads.
 const (
 	pieceBytes       = 64 << 10
 	timeoutsPerPiece = 6
 	leastPieceTime   = 5 * time.Second
 )
 
-// bufferedBytes of a response fit into the buffer of net/http, so writing them can't wait for the
-// client. Most responses are that short, and in HTTP/2 each deadline is a message to a goroutine.
+// bufferedBytes is how much of a response fits into the buffer of net/http. Those bytes can't block, so they need no
+// write deadline. Most responses are that short, and in HTTP/2 each deadline costs a message to a goroutine.
 const bufferedBytes = 1 << 10
 
-// pieceTime returns 0 for no limit.
+// pieceTime returns the write timeout for one piece of a response, or 0 if there is none.
 func (c *Config) pieceTime() time.Duration {
 	if c.RequestTimeout == 0 {
 		return 0
@@ -29,17 +29,17 @@ func (c *Config) pieceTime() time.Duration {
 	return max(timeoutsPerPiece*min(c.RequestTimeout, 24*time.Hour), leastPieceTime)
 }
 
-// response drops a client that has stopped reading, and answers 413 for a handler that fails after
-// its request has proved too long. It has the optional methods that handlers look for.
+// response wraps a ResponseWriter. It disconnects a client that has stopped reading, and replaces a handler's failure
+// with 413 if the request's body was too long. It implements the optional interfaces that handlers check for.
 type response struct {
 	http.ResponseWriter
 	control   http.ResponseController
 	pieceTime time.Duration
-	unpaced   atomic.Bool // there is no limit, or the handler sets its own
-	length    int64       // of what the handler has written
+	unpaced   atomic.Bool // set no write deadlines: there is no limit, or the handler sets its own
+	length    int64       // bytes that the handler has written
 
-	body     *requestBody // nil: it has no limit
-	replaced bool         // the handler's response is dropped
+	body     *requestBody // nil if the request's body has no limit
+	replaced bool         // a 413 was sent, so the handler's output is discarded
 
 	// keyed says that the request is a write with an idempotency key, so it may be the retry of one that was applied.
 	keyed bool
@@ -53,13 +53,13 @@ func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
 	return r
 }
 
-// begin limits the time for what is written next.
+// begin sets the deadline for the next write.
 func (r *response) begin() {
 	r.setWriting(true)
 	r.limitWrite()
 }
 
-// finish limits the time for what is still in the buffers when the handler has returned.
+// finish sets the deadline for flushing the buffers after the handler has returned.
 func (r *response) finish() {
 	if r.isHurried() {
 		_ = r.control.SetWriteDeadline(time.Now().Add(cutoffTime))
@@ -70,11 +70,11 @@ func (r *response) finish() {
 
 func (r *response) limitWrite() {
 	if !r.unpaced.Load() {
-		_ = r.control.SetWriteDeadline(time.Now().Add(r.pieceTime)) // else the write fails, too
+		_ = r.control.SetWriteDeadline(time.Now().Add(r.pieceTime)) // if this fails, the write fails too
 	}
 }
 
-// end lifts the limit of begin. In HTTP/2 it would also strike a stream that has nothing to say.
+// end clears the deadline that begin has set. In HTTP/2 it would otherwise also reset an idle stream.
 func (r *response) end() {
 	r.setWriting(false)
 	if !r.unpaced.Load() {
@@ -147,7 +147,7 @@ func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, buffers, err
 }
 
-// CloseNotify is for web frameworks that take it for granted.
+// CloseNotify implements http.CloseNotifier, which some web frameworks assume.
 func (r *response) CloseNotify() <-chan bool {
 	return r.ResponseWriter.(interface{ CloseNotify() <-chan bool }).CloseNotify()
 }

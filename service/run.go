@@ -67,15 +67,15 @@ func RunMachine(
 	return c.run(ctx, c.launch, func(b Backend, mux *http.ServeMux) { routes(b.(*node.Node), mux) })
 }
 
-// running is a member, or a process of a cluster, that has been launched.
+// running holds the lifecycle functions of a launched member, or of a process of a cluster.
 type running struct {
 	pilot *autopilot.Pilot            // nil without seeds
-	wait  func() (Backend, error)     // until there is something to serve
-	leave func(context.Context) error // hands over what it has, for good
+	wait  func() (Backend, error)     // blocks until the backend can serve
+	leave func(context.Context) error // hands over all votes and replicas permanently
 	stop  func(context.Context) error
 }
 
-// run completes c, opens the ports, and serves what launch has started until it is told to stop.
+// run completes c, opens the ports, calls launch, and serves until ctx ends or a signal arrives.
 func (c *Config) run(
 	ctx context.Context, launch func(context.Context, *Server) (*running, error),
 	routes func(Backend, *http.ServeMux),
@@ -89,10 +89,13 @@ func (c *Config) run(
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
-	if pod == nil { // a kubelet that restarts repeats its signal, and kills when the time is up
+	// Let a second signal kill the process, but not in a pod: a restarted kubelet repeats its signal, and kills the pod
+	// itself after the grace period.
+	if pod == nil {
 		context.AfterFunc(ctx, release)
 	}
-	hangups := make(chan os.Signal, 1) // unlike signal.Ignore, this leaves the program's handler
+	// Ignore SIGHUP. Unlike signal.Ignore, Notify keeps the program's own handler working.
+	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
 
@@ -109,7 +112,7 @@ func (c *Config) run(
 		defer t.Close()
 		c.Node.Transport = t
 	}
-	c.describe(server)
+	c.addURLLabel(server)
 	if rest := c.commandLine.rest(); len(rest) > 0 {
 		c.log().Warn("service: the end of the command line is no flag, and sets nothing",
 			"first", rest[0])
@@ -122,12 +125,12 @@ func (c *Config) run(
 		err = r.serve(ctx, server, pod, routes)
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return nil // told to stop while it waited for a group
+		return nil // stopped while waiting for a group
 	}
 	return err
 }
 
-// serve serves until ctx has ended and the platform's other members allow a stop. pod may be nil.
+// serve serves until ctx has ended and, in Kubernetes, it is this pod's turn to stop. pod is nil outside Kubernetes.
 func (r *running) serve(
 	ctx context.Context, s *Server, pod *pod, routes func(Backend, *http.ServeMux),
 ) error {
@@ -144,7 +147,7 @@ func (r *running) serve(
 		return errors.Join(err, stop(r.stop))
 	}
 	mux := http.NewServeMux()
-	if !s.config.Node.Witness { // the function may also start work that needs the state
+	if !s.config.Node.Witness { // routes may also start work that needs the state
 		routes(b, mux)
 	}
 	if pod == nil {
@@ -175,7 +178,7 @@ func (c *Config) isAlone() bool {
 	return !c.hasSeeds() && len(c.Node.Peers) == 0 && c.Node.Bootstrap == node.BootstrapDefault
 }
 
-// complete fills in the member's defaults, and returns all that is wrong before a port is opened.
+// complete fills in the member's defaults, and returns all errors that can be detected before a port is opened.
 func (c *Config) complete() error {
 	n := &c.Node
 	n.Cluster, n.Logger = c.cluster(), c.log()
@@ -193,7 +196,7 @@ func (c *Config) complete() error {
 	}
 	if n.Transport == nil {
 		if err := errors.Join(c.environment, c.commandLine.check(), c.checkAddresses()); err != nil {
-			return err // what follows would give advice for settings that were not meant
+			return err // further checks of mistyped settings would give misleading advice
 		}
 	}
 	errs := []error{c.check(), c.checkHTTP()}
@@ -220,8 +223,9 @@ func (c *Config) complete() error {
 	return errors.Join(errs...)
 }
 
-// describe adds the label with which others find the server, if they can reach it and it fits.
-func (c *Config) describe(s *Server) {
+// addURLLabel adds the label with the server's admin URL, unless other members can't reach that URL or the labels would
+// become invalid.
+func (c *Config) addURLLabel(s *Server) {
 	if beyondLoopback(s.url.Host) == "" && beyondLoopback(c.Addr) != "" {
 		return
 	}

@@ -147,7 +147,7 @@ func TestTheLabelIsWhereOthersReachTheServer(t *testing.T) {
 	label := func(args ...string) string {
 		c := parse(t, args...)
 		c.Node.ID = "n1"
-		c.describe(&Server{url: url.URL{Scheme: "https", Host: c.httpHost() + ":80", Path: adminPath}})
+		c.addURLLabel(&Server{url: url.URL{Scheme: "https", Host: c.httpHost() + ":80", Path: adminPath}})
 		return c.Node.Labels[admin.URLLabel]
 	}
 	require.Equal(t, "https://127.0.0.1:80/raft", label())

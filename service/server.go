@@ -26,9 +26,9 @@ const (
 	nameHeader = "Raft-Service"
 
 	headerTime = 10 * time.Second
-	idleTime   = 11 * time.Minute // longer than load balancers keep a connection, so they close it
-	finishTime = 5 * time.Second  // for open requests in a shutdown, beyond Config.RequestTimeout
-	stopTime   = 10 * time.Second // to hand leadership over, and to close the stores
+	idleTime   = 11 * time.Minute // longer than load balancers keep idle connections, so that they close first
+	finishTime = 5 * time.Second  // shutdown waits for open requests this much beyond Config.RequestTimeout
+	stopTime   = 10 * time.Second // time to transfer leadership and close the stores
 )
 
 var (
@@ -41,7 +41,7 @@ var (
 type Backend interface {
 	// Done is closed when the backend has stopped or failed.
 	Done() <-chan struct{}
-	// Err returns why it has failed, or nil.
+	// Err returns why the backend has failed, or nil.
 	Err() error
 	// Stop hands leadership over, and ends the backend.
 	Stop(context.Context) error
@@ -53,11 +53,11 @@ type Backend interface {
 // and [Server.Serve].
 type Server struct {
 	config   Config
-	url      url.URL // of the admin routes
+	url      url.URL // base URL of the admin routes
 	http     *http.Server
 	listener net.Listener
 
-	guard func() guard // of the routes below /raft/
+	guard func() guard // authorizes requests below /raft/
 
 	admin, routes atomic.Pointer[http.Handler] // nil until they are set
 	metrics       atomic.Pointer[http.Handler] // nil without Config.Metrics
@@ -66,7 +66,7 @@ type Server struct {
 	endStreams    context.CancelFunc
 
 	ended chan struct{} // closed when the server accepts no more connections
-	cause error         // why; set before that
+	cause error         // why it stopped; set before ended is closed
 }
 
 // ListenHTTP opens the HTTP port, and answers probes from that moment on: /raft/healthz with 200,
@@ -123,8 +123,8 @@ func (c *Config) httpHost() string {
 // address for raftctl, and the value for the label [admin.URLLabel].
 func (s *Server) AdminURL() string { return s.url.String() }
 
-// HandleAdmin serves the handler that f returns below /raft/. The options that f must pass on ask
-// for the password, and make /raft/readyz fail unless the program's routes are being served:
+// HandleAdmin serves the handler that f returns below /raft/. f must pass on its options, which check the password, and
+// make /raft/readyz fail unless the program's routes are being served:
 //
 //	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
 func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
@@ -152,7 +152,7 @@ func (s *Server) handler() http.Handler {
 		s.serveRoutes(w.(*response), r)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.draining.Load() { // a client that keeps its connection would stay until the end
+		if s.draining.Load() { // make keep-alive clients reconnect to another member
 			w.Header().Set("Connection", "close")
 		}
 		if r.ProtoMajor > 1 {
@@ -165,8 +165,8 @@ func (s *Server) handler() http.Handler {
 	})
 }
 
-// growStack makes room for a command or a query. In HTTP/2 each request has a new goroutine, and
-// its stack costs far less to move now than when it is full of frames.
+// growStack grows the goroutine's stack enough for a command or a query. In HTTP/2 each request has a new goroutine,
+// and its stack is far cheaper to copy now than when it is full of frames.
 //
 //go:noinline
 func growStack() {
@@ -178,7 +178,7 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	switch h, metrics := s.admin.Load(), s.metrics.Load(); {
 	case metrics != nil && r.URL.Path == metricsPath:
 		(*metrics).ServeHTTP(w, r)
-	case isRetry(r): // the admin routes have no keys
+	case isRetry(r): // the admin routes ignore idempotency keys
 		fail(w, bridge.ErrKeyIgnored)
 	case h != nil:
 		w.Header().Set(nameHeader, url.PathEscape(s.config.Name))
@@ -192,7 +192,7 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) serveRoutes(w *response, r *http.Request) {
 	if s.config.Node.Witness {
-		w.Header().Set("Connection", "close") // so that a balancer of connections chooses anew
+		w.Header().Set("Connection", "close") // so that a TCP load balancer picks another member
 		fail(w, errWitness)
 		return
 	}
@@ -212,7 +212,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
 			cancel: cancel}
 		ends.body = w.body
-		// For any other type, Request.ParseForm has a lower limit of its own, and a nameless error.
+		// Without a MaxBytesReader, Request.ParseForm applies its own lower limit, with an error that can't be
+		// identified.
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
 	(*h).ServeHTTP(w, r)
@@ -239,7 +240,7 @@ func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) erro
 	return s.serve(ctx, b, routes, func() error { return stop(b.Stop) })
 }
 
-// serve is Serve with another last step.
+// serve implements Serve, and calls stop as its last step.
 func (s *Server) serve(
 	ctx context.Context, b Backend, routes http.Handler, stop func() error,
 ) (err error) {
@@ -263,7 +264,7 @@ func (s *Server) serve(
 	return errors.Join(err, stop())
 }
 
-// await returns nil when ctx ends, or else why serving can't go on.
+// await returns nil when ctx ends, or the cause if the backend or the HTTP server stops first.
 func (s *Server) await(ctx context.Context, b Backend) error {
 	select {
 	case <-ctx.Done():

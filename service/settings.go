@@ -12,16 +12,16 @@ import (
 	"unicode"
 )
 
-// This file reads settings as people type them, and as editors and other programs save them.
+// This file parses settings, and tolerates or reports the artifacts of typing, editors and other programs.
 
-// trim removes what can't be seen around a value, such as the line end of Windows.
+// trim removes invisible characters around a value, such as a Windows line ending.
 func trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool {
 		return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b'
 	})
 }
 
-// clean also removes quotes, which "docker run --env-file" keeps.
+// clean is like trim, but also removes surrounding quotes, which "docker run --env-file" keeps.
 func clean(text string) string {
 	text = trim(text)
 	for _, q := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
@@ -33,14 +33,14 @@ func clean(text string) string {
 	return text
 }
 
-// comment finds what was meant as one in a file of variables. Most programs that read such files
-// keep it in the value.
+// comment matches a trailing comment from an environment file. Most programs that read such files leave it in the
+// value.
 var comment = regexp.MustCompile(`\s#(\s|$)`)
 
-// setting is a flag's value that cleans its text, and says what it needs if it can't read that.
+// setting wraps a flag.Value. It cleans the text before parsing, and its errors name the expected format.
 type setting struct {
 	flag.Value
-	line *commandLine // nil for a variable
+	line *commandLine // nil if the value comes from an environment variable
 	path bool
 }
 
@@ -113,9 +113,8 @@ var (
 	strayInPath = regexp.MustCompile(`^["'“‘=]|^--|["'”’]$|\s#|\pC`)
 )
 
-// readPath returns the directory that a text means. A member creates its directory, so a mistake
-// would put the data elsewhere without a word. One that exists is taken as it is written, because
-// it may have the data.
+// readPath cleans and validates the path of a directory. A member creates its directory, so a typo would silently put
+// the data elsewhere. An existing path is accepted as written, because it may already have the data.
 func readPath(text string) (string, error) {
 	exists := func(path string) bool {
 		_, err := os.Stat(path)
@@ -154,8 +153,8 @@ func parseSize(text string) (int64, error) {
 	return size, nil
 }
 
-// commandLine finds the mistakes that package flag passes over: it stops at the first word that is
-// no flag. Such words may also be the program's own arguments.
+// commandLine detects settings that package flag silently ignores, because it stops at the first word that is not a
+// flag. The remaining words may also be the program's own arguments.
 type commandLine struct {
 	set      *flag.FlagSet
 	last     setting // the last flag of a service that was parsed
@@ -170,7 +169,7 @@ func (l *commandLine) rest() []string {
 	return l.set.Args()
 }
 
-// check returns an error if the rest was meant for the service.
+// check returns an error if the unparsed words look like settings of the service.
 func (l *commandLine) check() error {
 	rest := l.rest()
 	if len(rest) == 0 {

@@ -16,7 +16,7 @@ import (
 // its own limit with [http.MaxBytesReader], and its own time for reading with
 // [http.ResponseController].
 //
-// For a request that no [Server] has passed on, it returns the request's context.
+// For a request that did not come through a [Server], it returns the request's context.
 func StreamContext(r *http.Request) context.Context {
 	ends, ok := r.Context().Value(streamKey{}).(*streamEnds)
 	if !ok {
@@ -40,9 +40,9 @@ func StreamContext(r *http.Request) context.Context {
 // streamKey is the key of the [streamEnds] in the context of a request.
 type streamKey struct{}
 
-// streamEnds are the contexts with which a stream ends. Neither has the time limit of requests.
+// streamEnds holds the two contexts that end a stream. Neither is subject to Config.RequestTimeout.
 type streamEnds struct {
 	request, server context.Context
-	body            *requestBody // nil: it has no limit
+	body            *requestBody // nil if the request's body has no limit
 	response        *response
 }

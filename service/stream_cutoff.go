@@ -19,7 +19,7 @@ type cutoff struct {
 	// writing is true while the handler is inside a write that may block. Only then may another goroutine use the
 	// response, because net/http recycles a response when its handler returns.
 	writing bool
-	// hurried is the request, once a shutdown has ended its stream.
+	// hurried is nil until a shutdown ends the stream. Then it is the stream's request.
 	hurried *http.Request
 	// generation changes with each write, so that a timer can tell whether its write is still the current one.
 	generation uint64
@@ -63,8 +63,8 @@ func (r *response) scheduleCutoff() {
 	// In HTTP/1 a deadline is not enough, because closing a TLS connection after it would block for five more seconds.
 	closeAfter := cutoffTime
 	if request.ProtoMajor > 1 {
-		// Other requests may share the connection, so reset the stream first. That can't be sent if the connection
-		// itself is blocked.
+		// Other requests may share the connection, so try to reset only this stream first. The reset can't be sent if
+		// the connection itself is blocked.
 		r.ifStillWriting(cutoffTime, func() { _ = r.control.SetWriteDeadline(time.Now()) })
 		closeAfter += cutoffTime
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
-// notifyPause is the longest time between two looks at the probes.
+// notifyPause is the longest interval between two checks of the probes.
 const notifyPause = 500 * time.Millisecond
 
 // notifier speaks the protocol of sd_notify(3): lines in datagrams.
 type notifier struct {
-	socket   string        // empty: no service manager listens
-	watchdog time.Duration // after which it kills a silent process; 0: never
+	socket   string        // empty if no service manager listens
+	watchdog time.Duration // systemd kills a process that is silent for this long; 0 if disabled
 }
 
 func newNotifier() notifier {
@@ -31,8 +31,8 @@ func newNotifier() notifier {
 	return n
 }
 
-// run tells the service manager what the server's probes say, until ctx ends. The service has
-// started when it is first ready, so "systemctl restart" returns when the next machine may go.
+// run reports the results of the server's probes to systemd, until ctx ends. The service counts as started when it is
+// first ready, so "systemctl restart" returns when it is safe to restart the next machine.
 func (n notifier) run(ctx context.Context, s *Server) {
 	if n.socket == "" {
 		return
@@ -43,7 +43,7 @@ func (n notifier) run(ctx context.Context, s *Server) {
 	}
 	for last := ""; ; {
 		if n.watchdog > 0 && s.probe(ctx, "/healthz").OK {
-			_ = n.send("WATCHDOG=1") // the next one may be in time
+			_ = n.send("WATCHDOG=1") // the next attempt may still be in time
 		}
 		state := "READY=1\nSTATUS=ready"
 		if s.draining.Load() {
@@ -63,7 +63,7 @@ func (n notifier) run(ctx context.Context, s *Server) {
 }
 
 func (n notifier) send(lines string) error {
-	conn, err := net.Dial("unixgram", n.socket) // it knows the @ of an abstract socket
+	conn, err := net.Dial("unixgram", n.socket) // Dial handles the "@" prefix of an abstract socket
 	if err != nil {
 		return err
 	}
@@ -73,12 +73,12 @@ func (n notifier) send(lines string) error {
 	return err
 }
 
-// probe returns the answer of a probe, without the network.
+// probe calls the handler of a probe directly, and returns its answer.
 func (s *Server) probe(ctx context.Context, path string) (p adminjson.Probe) {
-	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, adminPath+path, nil) // it is well-formed
+	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, adminPath+path, nil) // can't fail: the URL is well-formed
 	var w recorder
 	s.serveAdmin(&w, r)
-	_ = json.Unmarshal([]byte(w.String()), &p) // anything else is not OK
+	_ = json.Unmarshal([]byte(w.String()), &p) // an invalid answer leaves p.OK false
 	return p
 }
 

@@ -47,7 +47,8 @@ func (r *request) lastEntry(d *datadir.Stopped) raft.Index {
 	return d.Last.Index
 }
 
-// starts returns the states from which the log can be replayed, the oldest first. The zero id is the empty state.
+// starts returns the IDs of the states from which the log can be replayed, oldest first. The zero ID is the empty
+// state.
 func starts(d *datadir.Stopped) (all []raft.LogID) {
 	if d.First == 1 {
 		all = append(all, raft.LogID{})
@@ -60,7 +61,7 @@ func starts(d *datadir.Stopped) (all []raft.LogID) {
 	return all
 }
 
-// startFor returns the newest state from which the state after the entry last can be reached.
+// startFor returns the newest state from which replay can reach the entry with index last.
 func startFor(d *datadir.Stopped, last raft.Index) (raft.LogID, error) {
 	for _, s := range d.Snapshots {
 		if s.Last.Index == last && !s.Mark {

@@ -68,7 +68,7 @@ type request struct {
 	noReplay          bool
 }
 
-// Run carries out a command line for which [IsCommand] holds. A mistake in it is a [bridge.WrongSetting].
+// Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
 func (p Program) Run(ctx context.Context, args []string) error {
 	r := &request{Program: p, ctx: ctx, verb: args[1]}
 	r.out = bufio.NewWriterSize(contextWriter{ctx, p.Stdout}, 64<<10)
@@ -161,12 +161,12 @@ func (r *request) run() error {
 	return r.printBackup()
 }
 
-// note tells the operator something that is no part of the JSON.
+// note prints a message for the operator to Stderr, apart from the JSON output.
 func (r *request) note(format string, args ...any) {
 	fmt.Fprintln(r.Stderr, escapeText(fmt.Sprintf(format, args...)))
 }
 
-// chooseGroup returns the group that --group names. In a cluster's directory, a group's id is its name with a suffix.
+// chooseGroup returns the group that --group names. In a cluster, a group's ID is its name with a suffix.
 func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
 	if slices.Contains(groups, raft.GroupID(r.group)) {
 		return raft.GroupID(r.group), nil
@@ -202,7 +202,7 @@ func some(groups []raft.GroupID) string {
 	return fmt.Sprint(groups)
 }
 
-// escapeText keeps the text of a user, or of a damaged file, from controlling a terminal.
+// escapeText escapes control characters, so that user data or a damaged file can't control the terminal.
 func escapeText(text string) string {
 	var b strings.Builder
 	for _, r := range text {

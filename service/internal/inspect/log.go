@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// line is the JSON of an entry.
+// line is the JSON output for one log entry.
 type line struct {
 	Index raft.Index `json:"index"`
 	Term  raft.Term  `json:"term"`
@@ -29,10 +29,10 @@ type line struct {
 	Argument json.RawMessage `json:"argument,omitempty"`
 	Key      string          `json:"key_hash,omitempty"`
 	Session  string          `json:"session,omitempty"`
-	Number   uint64          `json:"number,omitempty"` // of the command in its session
+	Number   uint64          `json:"number,omitempty"` // the command's sequence number in its session
 	// Text describes an entry that is no command, or says why a command can't be decoded.
 	Text string `json:"text,omitempty"`
-	// Data is set for what can't be decoded.
+	// Data holds the raw bytes of an entry that can't be decoded.
 	Data []byte `json:"data,omitempty"`
 
 	Outcome bridge.Outcome `json:"outcome,omitempty"`
@@ -71,7 +71,8 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	})
 }
 
-// replayForLog returns the state from which the most entries get an outcome, or nil.
+// replayForLog returns a replay that starts early enough to give as many printed entries as possible an outcome, or
+// nil.
 func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *replay {
 	if r.noReplay || r.Machine == nil {
 		return nil
@@ -136,7 +137,7 @@ func (r *request) describe(e *raft.Entry, proven raft.Index) line {
 	case raft.EntryConfiguration:
 		var c raft.Configuration
 		c, err = raft.DecodeConfiguration(e.Index, e.Data)
-		c.Index = 0 // it is that of the entry
+		c.Index = 0 // omit the index, which equals the entry's
 		l.Kind, l.Text = "configuration", c.String()
 	default:
 		l.Kind = "noop"
@@ -203,7 +204,7 @@ func (r *request) printLine(l *line) error {
 	}
 	for _, c := range string(b) {
 		if unicode.IsPrint(c) {
-			_, _ = r.out.WriteRune(c) // the last write has the error
+			_, _ = r.out.WriteRune(c) // the final WriteByte returns any error
 			continue
 		}
 		for _, unit := range utf16.AppendRune(nil, c) {

@@ -27,7 +27,9 @@ func (r *request) newReplay() *replay {
 // replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
 func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
 	p := r.newReplay()
-	bridge.GateOf(d.Member.ID, p.machine) // a member's machine applies some entries by the rules of an earlier release
+	// Call GateOf as a member would, because it makes the machine apply some entries by the rules of an earlier
+	// release.
+	bridge.GateOf(d.Member.ID, p.machine)
 	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
 	if start.Index == 0 {
 		return p, nil
@@ -53,7 +55,7 @@ type result struct {
 // Applied implements apply.Waiter.
 func (r *result) Applied(at raft.LogID, value any, err error) { *r = result{at, value, err} }
 
-// apply applies the next entry. An error is final.
+// apply applies the next entry. After an error, no further entry can be applied.
 func (p *replay) apply(e *raft.Entry) (r result, err error) {
 	if err := p.applier.Apply([]raft.Entry{*e}, []apply.Waiter{&r}); err != nil {
 		return r, p.explain(err)

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// stage returns an empty staged backup that is written to no disk. If original is not nil, it has the bytes that will
-// be written, and is read in their place. Otherwise they are kept in memory.
+// stage returns an empty staged backup that never touches the disk. If original is not nil, it must contain the bytes
+// that will be written, and reads are served from it. Otherwise the written bytes are kept in memory.
 func stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
 	files := stagingFS{FS: vfs.ReadOnly(), file: &stagingFile{original: original}}
 	files.file.File, _ = files.FS.Create("") // it discards everything, and never fails

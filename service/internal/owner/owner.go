@@ -30,7 +30,7 @@ func Available(listener netip.AddrPort) error {
 
 // Of returns the user whose open socket has these addresses. For a listener, remote is zero.
 func Of(local, remote netip.AddrPort) (uid int, err error) {
-	// A table is read in pieces, and a row can be missed while others come and go.
+	// Retry, because the table is not read atomically, and a row can be missed while sockets open and close.
 	for range 3 {
 		for _, table := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 			f, err := os.Open(table)
@@ -60,8 +60,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	local, remote = plain(local), plain(remote)
 	rows := bufio.NewScanner(table)
 	for rows.Scan() {
-		// A socket that its process has closed has no inode, and is listed as root's. A proxy could
-		// send a request and close at once.
+		// Skip sockets without an inode. They are closed, and listed as root's, so a proxy could otherwise pass for
+		// root by sending a request and closing at once.
 		row := strings.Fields(rows.Text())
 		if len(row) > inodeColumn && row[inodeColumn] != "0" &&
 			isAddress(row[localColumn], local) && isAddress(row[remoteColumn], remote) {
@@ -74,7 +74,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	return 0, errUnlisted
 }
 
-// isAddress compares a column with an address. The IP address is in words of the machine's order.
+// isAddress reports whether a column holds the address want. The IP address consists of 32-bit words in native byte
+// order.
 func isAddress(column string, want netip.AddrPort) bool {
 	host, port, _ := strings.Cut(column, ":")
 	number, err := strconv.ParseUint(port, 16, 16)
@@ -89,7 +90,7 @@ func isAddress(column string, want netip.AddrPort) bool {
 	return err == nil && ok && plain(netip.AddrPortFrom(ip, want.Port())) == want
 }
 
-// plain gives an address one form: an IPv6 socket may have a connection over IPv4.
+// plain normalizes an address for comparison, because an IPv6 socket may have an IPv4 connection.
 func plain(a netip.AddrPort) netip.AddrPort {
 	if a.Port() == 0 {
 		return netip.AddrPort{}

@@ -1,6 +1,6 @@
-// Package statefulset is what a member knows and decides as a pod of a Kubernetes StatefulSet: when
-// it may stop, whether it leaves for good, and whether it may bootstrap its group. The decisions
-// are pure functions, and [Set] asks the API server for their facts. deploy/chart grants it that.
+// Package statefulset makes the decisions of a member that runs as a pod of a Kubernetes StatefulSet: when it may stop,
+// whether it leaves permanently, and whether it may bootstrap its group. The decisions are pure functions, and [Set]
+// fetches their inputs from the API server. deploy/chart grants the necessary permissions.
 package statefulset
 
 import (
@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// patience is for how long the pods' readiness must stay the same before a pod that is not ready
-// acts on it. That outlasts an election, and the time that a probe needs to see a pod stop.
+// patience is how long the set of ready pods must be stable before an unready pod may stop. It is longer than an
+// election, and than the time that a probe needs to detect a stopped pod.
 const patience = 20 * time.Second
 
 // Pod is what Kubernetes says about a pod.
 type Pod struct {
 	Ready   bool
-	Deleted time.Time     // when that was asked for, in whole seconds; zero: it is to keep running
-	Grace   time.Duration // from then until it is killed
+	Deleted time.Time     // when deletion was requested, in whole seconds; zero if it wasn't
+	Grace   time.Duration // time from Deleted until the pod is killed
 }
 
 // View is a StatefulSet at one moment.
@@ -28,25 +28,25 @@ type View struct {
 	Pods     map[int]Pod // by ordinal
 }
 
-// Facts is what a pod knows that was told to stop. Its View must be taken a second after that or
-// later, so that it has all pods that were deleted in the same second.
+// Facts holds the inputs of [Decide] for a pod that was asked to stop. The View must be taken at least a second after
+// that request, so that it shows all deletions from the same second.
 type Facts struct {
 	View
-	Steady  time.Duration // for how long the same pods have been seen to be ready
+	Steady  time.Duration // how long the set of ready pods has been unchanged
 	changed time.Time
 
 	Self    int
-	Voters  int // that each group has
-	Members int // of the group, or of the cluster's directory
-	// Trouble is a problem that the member sees in another one. It may know before Kubernetes does.
+	Voters  int // number of voters in each group
+	Members int // number of members of the group, or of the cluster's directory group
+	// Trouble describes a problem that this member sees in another member, possibly before Kubernetes does.
 	Trouble string
 	// Needs is the time since the signal, plus what a graceful shutdown may take.
 	Needs time.Duration
-	// Leaving: it has begun to leave. It finishes that, even if the set has grown again.
+	// Leaving is true once the pod has begun to leave. It finishes leaving even if the set has grown again.
 	Leaving bool
 }
 
-// See takes in a new view.
+// See stores a new view, and updates Steady.
 func (f *Facts) See(v View, now time.Time) {
 	if f.changed.IsZero() || !slices.Equal(f.ready(), v.ready()) {
 		f.changed = now
@@ -70,16 +70,16 @@ const (
 	Leave               // hand over all votes and replicas, and then stop
 )
 
-// Decide returns what a pod does that was told to stop, and why.
+// Decide returns the next action for a pod that was asked to stop, and the reason.
 //
-// Pods that stay members stop one at a time, in the order of their deletion, and only while all
-// others are ready. Pods that leave go first, and all at once: to hand over is safe at any time.
+// Pods that remain members stop one at a time, in the order of their deletion, and only while all others are ready.
+// Pods that leave go first, and all at once, because a handover is safe at any time.
 //
-// A pod that is not ready may still have a vote that the others need, so it waits for them, too.
-// But since they all wait for it, it goes before those that were deleted earlier.
+// An unready pod may still have a vote that the others need, so it also waits for them to be ready. But since they all
+// wait for it, it stops before the pods that were deleted earlier.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
-	stay := max(f.Replicas, f.Voters) // fewer could not take over
+	stay := max(f.Replicas, f.Voters) // fewer pods than voters could not take over
 	switch {
 	case f.Replicas == 0:
 		return Stop, "the StatefulSet is scaled to zero"
@@ -113,19 +113,19 @@ func Decide(f *Facts) (_ Action, why string) {
 		return Wait, "a pod is gone without a handover, and has not been replaced yet"
 	case !self.Ready && f.Steady < patience:
 		return Wait, "this pod is not ready, and another one may have begun to stop"
-	case self.Ready && f.Trouble != "": // otherwise the trouble is probably its own
+	case self.Ready && f.Trouble != "": // an unready pod probably causes the trouble itself
 		return Wait, f.Trouble
 	}
 	return Stop, "all other pods are ready"
 }
 
-// Permit is the right to bootstrap a group. It is kept in a ConfigMap that outlives pods, volumes
-// and the release. It is claimed once, for a random ticket that one volume holds until the group
-// exists. So a group is founded once, whatever is lost later.
+// Permit is the right to bootstrap a group. It is kept in a ConfigMap that outlives pods, volumes and the Helm release.
+// It is claimed once, with a random ticket that one volume stores until the group exists. So a group is bootstrapped
+// only once, whatever is lost later.
 type Permit struct {
-	Ticket   string // that has claimed it; empty: none has
-	Withheld bool   // from further claims: the chart has seen volumes or a ticket
-	version  string // of the ConfigMap
+	Ticket   string // the ticket that has claimed the permit; empty if it is unclaimed
+	Withheld bool   // no claim is allowed, because the chart has found volumes or a ticket
+	version  string // the ConfigMap's resourceVersion
 }
 
 // Step is what a pod does about the bootstrap.
@@ -138,7 +138,7 @@ const (
 	Bootstrap             // order the bootstrap, and remove the ticket once the group exists
 )
 
-// Next returns the step of a pod whose volume holds that ticket, or none.
+// Next returns the next step for a pod whose volume stores the given ticket, which may be empty.
 func (p Permit) Next(ticket string) Step {
 	switch {
 	case p.Ticket == "" && !p.Withheld:

@@ -30,8 +30,8 @@ const (
 	maxAnswerBytes = 32 << 20
 )
 
-// ErrGone says that the StatefulSet is deleted, or that the pod may not read it: its rights are
-// deleted together with the set. An API server that is starting may deny them for a moment, too.
+// ErrGone means that the StatefulSet is deleted, or that the pod may not read it: the pod's permissions are deleted
+// together with the set. An API server that is starting may also deny access briefly.
 var ErrGone = errors.New("the StatefulSet is deleted, or this pod may not read it")
 
 var (
@@ -44,7 +44,7 @@ type Set struct {
 	Self int // the ordinal of this pod
 
 	name, namespace string
-	domain          string // that follows a pod's name in its host name
+	domain          string // the suffix after a pod's name in its host name
 	server, account string
 	client          http.Client
 }
@@ -71,7 +71,7 @@ func Open(host, server, account string) (*Set, error) {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority) // without any, each request says what is wrong
+	roots.AppendCertsFromPEM(authority) // if this adds none, requests fail with a certificate error
 	s.namespace = strings.TrimSpace(string(namespace))
 	s.client = http.Client{Timeout: requestTime, Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots}, IdleConnTimeout: time.Minute,
@@ -109,7 +109,7 @@ type (
 	metadata struct {
 		Name                       string    `json:"name,omitempty"`
 		ResourceVersion            string    `json:"resourceVersion"`
-		DeletionTimestamp          time.Time `json:"deletionTimestamp,omitzero"` // the end of the grace
+		DeletionTimestamp          time.Time `json:"deletionTimestamp,omitzero"` // when the grace period ends
 		DeletionGracePeriodSeconds int       `json:"deletionGracePeriodSeconds,omitempty"`
 	}
 	statefulSet struct {
@@ -172,8 +172,8 @@ func (p *pod) view() (v Pod) {
 	return v
 }
 
-// LookupIP returns the address that the pod with a host name has now, which DNS caches learn only
-// half a minute later. Its error is a [net.DNSError] with IsNotFound if there is no such pod.
+// LookupIP returns the current address of the pod with the given host name. DNS caches may lag by half a minute. The
+// error is a [net.DNSError] with IsNotFound if there is no such pod.
 func (s *Set) LookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	name := strings.TrimSuffix(host, s.domain)
 	if _, ok := s.ordinal(name); !ok {
@@ -191,7 +191,7 @@ func (s *Set) LookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 
 func (s *Set) permitPath() string { return "configmaps/" + s.name + "-bootstrap" }
 
-// Permit returns the permit to bootstrap. One that does not exist is withheld.
+// Permit fetches the bootstrap permit. A missing ConfigMap counts as a withheld permit.
 func (s *Set) Permit(ctx context.Context) (Permit, error) {
 	m, err := call[configMap](ctx, s, http.MethodGet, "api", s.permitPath(), nil)
 	if errors.Is(err, errNotFound) {
@@ -212,7 +212,7 @@ func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 // call sends one request about an object of the pod's namespace.
 func call[T any](ctx context.Context, s *Set, method, api, path string, patch []byte) (T, error) {
 	var answer T
-	token, err := os.ReadFile(filepath.Join(s.account, "token")) // it is replaced every hour
+	token, err := os.ReadFile(filepath.Join(s.account, "token")) // read each time: the token is rotated hourly
 	if err != nil {
 		return answer, err
 	}
