@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Actor is a state machine of package typed, which has work of its own: alarms, deliveries and
-// background work. N is *node.Node, here and below. No method waits for anything.
+// Actor is a state machine of package typed, which has work of its own: alarms, deliveries and background work. The
+// type parameter N is *node.Node. No method blocks.
 type Actor[N any] interface {
 	// Attach is called before the member starts.
 	Attach(m Member[N])
@@ -17,7 +17,7 @@ type Actor[N any] interface {
 	Started()
 	// Lead is called when the member begins to lead a term, and with 0 when it no longer does.
 	Lead(term raft.Term)
-	// Warnings returns the work that is behind.
+	// Warnings returns warnings about work that is overdue.
 	Warnings() []Warning
 }
 
@@ -36,17 +36,17 @@ type Member[N any] interface {
 	Node() N
 	// Group returns the id of its group.
 	Group() raft.GroupID
-	// Logger returns a logger that names both.
+	// Logger returns a logger that names the member and its group.
 	Logger() *slog.Logger
-	// ElectionTimeout returns the present one.
+	// ElectionTimeout returns the current election timeout.
 	ElectionTimeout() time.Duration
 	// Now returns the time that an entry would get now, as far as this member knows.
 	Now() time.Time
-	// Life returns a context that ends with the member.
+	// Life returns a context that is canceled when the member stops.
 	Life() context.Context
-	// Go calls f in a goroutine for which Stop waits, unless the member has ended.
+	// Go runs f in a goroutine that Stop waits for. It does nothing if the member has stopped.
 	Go(f func())
-	// Pace waits until the process has room for another command that nobody has asked for. Call done
-	// when that has ended.
+	// Pace limits how many commands the Host's actors propose concurrently on their own initiative. It blocks until a
+	// slot is free. Call done when the command has finished.
 	Pace(ctx context.Context) (done func(), err error)
 }

@@ -14,26 +14,26 @@ import (
 // ErrNoGroup is cluster.ErrNoGroup.
 var ErrNoGroup = errors.New("no such group")
 
-// Command is what the node.ApplyOptions of a call say.
+// Command holds the settings of a call's node.ApplyOptions.
 type Command struct {
 	ExpectTerm raft.Term
 	Version    uint32
 	InSession  bool
 }
 
-// Read is what the node.ReadOptions of a call say.
+// Read holds the settings of a call's node.ReadOptions.
 type Read struct {
 	Mode     uint8 // a node.ReadMode
 	AtLeast  raft.Index
 	MaxStale time.Duration
 }
 
-// Inside is what a cluster needs of a Host. The type parameters are *node.Node, node.ApplyOption
-// and node.ReadOption, which this package can't name.
+// Inside gives package cluster access to the internals of a Host. The type parameters are *node.Node, node.ApplyOption
+// and node.ReadOption, which this package can't import.
 type Inside[N, A, R any] interface {
-	// Command returns what the options of a command say, or why they are invalid.
+	// Command validates and resolves the options of a command.
 	Command(opts []A) (Command, error)
-	// Read does the same for those of a read.
+	// Read validates and resolves the options of a read.
 	Read(opts []R) (Read, error)
 	// Leader returns the leader that a replica knows, or zero.
 	Leader(replica N) raft.Peer
@@ -62,14 +62,15 @@ func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A
 
 // Machine is a state machine of package typed.
 type Machine interface {
-	// Check returns why the machine would not understand a command.
+	// Check returns an error if the machine would not understand a command.
 	Check(cmd []byte) error
-	// CheckQuery returns an error that wraps raft.ErrVersion unless the machine knows a query as its
-	// caller does. The shape is that of a [Query], and empty from a caller of an earlier release.
+	// CheckQuery returns an error that wraps raft.ErrVersion unless the machine's definition of a query matches the
+	// caller's. shape is [Query].Shape, which callers of an earlier release leave empty.
 	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply.
 	Ask(name string, arg []byte) ([]byte, error)
-	// Poll answers the reader of a feed, within some election timeouts. It sees to its own freshness.
+	// Poll answers a feed reader's long poll within a few election timeouts. It checks by itself that the state is
+	// fresh enough.
 	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
 	// NextChange returns a channel that is closed when the state may have changed.
 	NextChange() <-chan struct{}
@@ -89,22 +90,22 @@ func Find[M any](sm fsm.StateMachine) (none M) {
 	}
 }
 
-// Query is a call of a named query. R is node.ReadOption, here and below.
+// Query is a call of a named query. The type parameter R is node.ReadOption.
 type Query[R any] struct {
 	Name    string
 	Arg     []byte
 	Options []R
-	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
+	// Unless is the SHA-256 of a previous reply, or empty. If it is set, the query waits until its reply differs.
 	Unless []byte
-	// Poll says that it is for Machine.Poll.
+	// Poll selects Machine.Poll instead of Machine.Ask.
 	Poll bool
-	// Shape says how the caller knows the query, see Machine.CheckQuery.
+	// Shape describes the caller's definition of the query; see Machine.CheckQuery.
 	Shape []byte
 }
 
-// Router passes calls on to the replicas of one group, wherever they are.
+// Router forwards calls to the replicas of one group, on whichever process they run.
 type Router[R any] interface {
-	// StateMachine returns a state machine of the group's application. It has no state.
+	// StateMachine returns a state machine of the group's application, which does not hold the group's state.
 	StateMachine() fsm.StateMachine
 	// Query returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)

@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains tells the autopilot of a cluster's directory which members should not vote, and whether
-// its process needs the leader. It tells the cluster whom the autopilot meets. The pilot embeds it,
-// and it has no exported method, so it adds nothing to the pilot's API.
+// Drains holds the callbacks between a cluster and the autopilot of its directory group: which members should not vote,
+// whether the process needs the leader, and which machines discovery has reached. The pilot embeds it. It has no
+// exported method, so it adds nothing to the pilot's API.
 type Drains struct {
 	drained     atomic.Pointer[func(raft.PeerID) bool]
 	needsLeader atomic.Pointer[func() bool]
@@ -20,7 +20,7 @@ func (d *Drains) drains() *Drains { return d }
 // DrainsHolder is whatever embeds [Drains].
 type DrainsHolder interface{ drains() *Drains }
 
-// SetDrained sets the function that [Drained] asks.
+// SetDrained sets the function that [Drained] calls.
 func SetDrained(h DrainsHolder, f func(raft.PeerID) bool) { h.drains().drained.Store(&f) }
 
 // Drained reports whether a member is drained. By default none is.
@@ -29,11 +29,11 @@ func Drained(h DrainsHolder, id raft.PeerID) bool {
 	return f != nil && (*f)(id)
 }
 
-// SetNeedsLeader sets the function that [NeedsLeader] asks.
+// SetNeedsLeader sets the function that [NeedsLeader] calls.
 func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
 
-// NeedsLeader reports whether the process is of no use until it reaches the leader, and whether the
-// group is a directory at all.
+// NeedsLeader reports whether the process can't work until it reaches the leader, and whether the pilot's group is a
+// cluster's directory group at all.
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil

@@ -11,11 +11,13 @@ type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
 // gated is a state machine of package typed.
 type gated interface {
-	// Gate returns the data of its raft.Schema. If it is wrapped, other commands than its own pass.
+	// Gate returns the data of the machine's raft.Schema, and the function that checks commands against a schema. If
+	// wrapped is true, another state machine wraps this one, so the check accepts the wrapper's commands too.
 	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
 }
 
-// GateOf returns what the state machine of a member can decode, or zeros if it does not say.
+// GateOf returns the schema of the commands that sm can decode, and its check. Both are zero unless sm is or wraps a
+// state machine of package typed.
 func GateOf(id raft.PeerID, sm fsm.StateMachine) (schema string, check CheckCommand) {
 	g := Find[gated](sm)
 	if g == nil {

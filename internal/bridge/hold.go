@@ -15,7 +15,7 @@ func (h *VersionHold) HoldVersion() { h.held.Store(true) }
 
 func (h *VersionHold) hold() *VersionHold { return h }
 
-// HoldOf returns a function that reports whether a state machine holds the version, or nil.
+// HoldOf returns a function that reports whether sm has called HoldVersion, or nil if sm embeds no [VersionHold].
 func HoldOf(sm fsm.StateMachine) func() bool {
 	if h, ok := sm.(interface{ hold() *VersionHold }); ok {
 		return h.hold().held.Load

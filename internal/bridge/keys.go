@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ErrArgument is in the error of a typed call whose argument no member would accept.
+// ErrArgument is wrapped by the error of a typed call whose argument no member would accept.
 var ErrArgument = errors.New("the argument can't be encoded")
 
 // Delayed is an error whose cause lasts for a known time.
@@ -47,7 +47,7 @@ func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // KeyKeeper is a state machine with a table of idempotency keys.
 type KeyKeeper interface {
-	// KeyPressure returns the limit of the table, and until when it is at least three quarters full,
-	// and full, if no key is added. It does not wait for commands.
+	// KeyPressure returns the table's limit, and the times until which the table stays at least three quarters full
+	// (high) and completely full (full), if no key is added. It does not wait for commands.
 	KeyPressure() (limit uint64, high, full time.Time)
 }

@@ -1,8 +1,8 @@
 package bridge
 
-// Inspected is a state machine that looks for what its snapshots don't hold, or its fsm.Saver.
+// Inspected is a state machine that checks its state for data that a snapshot or its fsm.Saver would lose.
 type Inspected interface {
-	// Losses returns what it has last found. Each names a field, and says what to do. It does not wait
-	// for commands.
+	// Losses returns the findings of the last check. Each names a field, and says what to do. Losses does not wait for
+	// commands.
 	Losses() []string
 }

@@ -18,7 +18,7 @@ var ErrKeyUnused = errors.New("no command has run with the key")
 // KeyUnused returns err with the mark [ErrKeyUnused], and with the same text. It returns nil for nil.
 func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
 
-// ErrKeyUnchecked is in every other refusal of a typed command that has a key.
+// ErrKeyUnchecked marks each refusal of a typed command with an idempotency key that [ErrKeyUnused] does not mark.
 var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
 
 func withMark(err, mark error) error {

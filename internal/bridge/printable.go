@@ -18,7 +18,8 @@ type Printable interface {
 	PrintCommand(cmd []byte) PrintedCommand
 	// PrintReply describes the result of Apply. The text says why the command was refused or rejected.
 	PrintReply(value any) (outcome Outcome, text string)
-	// Runs grows whenever a command runs, and not when its retry is answered from the table of keys.
+	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not
+	// count.
 	Runs() uint64
 }
 
@@ -36,7 +37,7 @@ type PrintedCommand struct {
 	Err error
 }
 
-// Outcome says what has come of an entry.
+// Outcome is the result of applying an entry.
 type Outcome string
 
 // These are the outcomes, as they are printed.

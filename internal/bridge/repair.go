@@ -2,12 +2,13 @@ package bridge
 
 import "github.com/jraft-go/jraft/raft"
 
-// Repair is set if a cluster repairs itself through package placement. Such a run leaves a new
-// replica that works, however slowly, to the next plan.
+// Repair holds the settings with which a cluster repairs itself through package placement. Such a run does not roll
+// back a new replica that is still copying data, however slowly, but leaves it to the next plan.
 type Repair struct {
-	// Proceed is called before each action of a step. An error calls the step off.
+	// Proceed is called before each action of a step. An error cancels the step.
 	Proceed func(raft.GroupID) error
-	// Drained takes the place of the notices about processes, which the run neither heeds nor spreads.
+	// Drained lists the drained processes. It replaces the Hosts' drain records, which the run neither reads nor
+	// propagates.
 	Drained []raft.PeerID
 }
 
@@ -19,8 +20,8 @@ func (r *Repairs) repairs() *Repairs { return r }
 // RepairsHolder is whatever embeds [Repairs].
 type RepairsHolder interface{ repairs() *Repairs }
 
-// SetRepair sets what [RepairOf] returns.
+// SetRepair stores r in h.
 func SetRepair(h RepairsHolder, r *Repair) { h.repairs().held = r }
 
-// RepairOf returns what was set, or nil.
+// RepairOf returns the [Repair] that SetRepair stored in h, or nil.
 func RepairOf(h RepairsHolder) *Repair { return h.repairs().held }

@@ -1,6 +1,6 @@
 package bridge
 
-// WrongSetting marks an error that only another setting mends. It keeps the text.
+// WrongSetting marks an error that can only be fixed by changing a setting. It keeps the error's text.
 type WrongSetting struct{ error }
 
 // Unwrap returns the error.

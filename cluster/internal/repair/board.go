@@ -12,22 +12,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// board holds the status. Its lists are replaced, never changed, so a copy may share them.
+// board holds the published Status. Its slices are replaced, never modified, so copies may share them.
 type board struct {
 	mu sync.Mutex
 	Status
 	stuck     int    // how many groups were last logged as skipped
-	concluded string // the obstacle at the end of the last round
+	concluded string // Status.Obstacle at the end of the last round
 }
 
-// Status says what the Loop does. It asks nobody.
+// Status returns the state of the Loop, without sending any request.
 func (m *Loop) Status() Status {
 	m.board.mu.Lock()
 	defer m.board.mu.Unlock()
 	return m.board.Status
 }
 
-// announce publishes a decision, and logs what is new about it.
+// publishDecision stores a decision in the status, and logs what has changed.
 func (m *Loop) publishDecision(d Decision, listed roster) {
 	var silent []raft.PeerID
 	for _, p := range listed.processes {
@@ -57,13 +57,13 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 	}
 }
 
-// conclude publishes what a round has left undone. It logs skipped groups once there is nothing
-// else to do or to wait for.
+// publishResult stores the failures and skipped groups of a round in the status. It logs skipped groups only when there
+// is nothing else to do or to wait for.
 func (r *round) publishResult(plan balance.Plan, failure error) {
 	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()
-	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // after steps, the reason is old
+	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // if steps have run, the reason may be out of date
 		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
 	stuck := 0
@@ -137,7 +137,8 @@ func (b *board) note(p placement.Progress) {
 	case p.Err != nil:
 		b.Failed++
 	case p.Phase == "":
-		b.Done, b.Obstacle = b.Done+1, "" // a round may take long, and the obstacle may be gone
+		// Clear the obstacle now, because it may be gone and the round may still take long.
+		b.Done, b.Obstacle = b.Done+1, ""
 	default:
 		moves = slices.Insert(moves, at, move)
 	}

@@ -9,30 +9,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Policy says how patient the cluster is.
+// Policy holds the delays before the cluster reacts to changes among its processes.
 type Policy struct {
-	DeadAfter time.Duration // for which a process may be away, before it loses its replicas
-	// SteadyAfter is for how long all processes must have answered before anything is evened out. It
-	// keeps a rolling restart, or a process that crashes again and again, from causing moves.
+	// DeadAfter is how long a process may be away before its replicas are replaced.
+	DeadAfter time.Duration
+	// SteadyAfter is how long all processes must have been answering before the cluster is rebalanced. It keeps a
+	// rolling restart or a crash loop from causing moves.
 	SteadyAfter time.Duration
 }
 
-// Decision is what may be done now.
+// Decision says which repairs are allowed now.
 type Decision struct {
-	Heard     []raft.PeerID // only these are asked, and get replicas
+	Heard     []raft.PeerID // processes that answered; only these are surveyed and get replicas
 	Drained   []raft.PeerID
 	Dead      []raft.PeerID
 	NoLeaders []raft.PeerID
 
 	Repair      bool // groups may be changed
-	Even        bool // also for the sake of balance
-	Partitioned bool // much is silent, so nothing is changed
-	// Waiting says why something is held back. It names no elapsed time, so the text changes only
-	// when the reason does.
+	Even        bool // groups may also be changed just to rebalance
+	Partitioned bool // a network partition is suspected, so nothing is changed
+	// Waiting says why repairs or rebalancing are delayed. It contains no elapsed time, so the text changes only when
+	// the reason does.
 	Waiting string
 }
 
-// Decide returns what may be done about processes that a [Watch] has just seen.
+// Decide returns which repairs are allowed. The processes must have been passed to [Watch.See].
 func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 	var silent, unsteady []raft.PeerID
 	for _, q := range processes {
@@ -48,7 +49,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 		switch {
 		case !q.Heard && q.Away >= p.DeadAfter:
 			d.Dead = append(d.Dead, q.ID)
-		case q.Drained: // nothing waits for it
+		case q.Drained: // nothing waits for a drained process
 		case !q.Heard:
 			silent = append(silent, q.ID)
 		case q.For < p.SteadyAfter:
@@ -76,16 +77,16 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 	return d
 }
 
-// Same reports whether a plan that was made under one decision is right under the other.
+// Same reports whether a plan made under d is still valid under other.
 func (d Decision) Same(other Decision) bool {
 	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
 		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead) &&
 		slices.Equal(d.NoLeaders, other.NoLeaders)
 }
 
-// suspectPartition says what is silent, if that is too much for machines that fail one by one:
-// several processes that are a whole zone, or a third of the cluster. Drained processes don't
-// count, so an operator can end the wait.
+// suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". That
+// takes several silent processes that form a whole zone or a third of the cluster. Drained processes don't count, so an
+// operator can end the wait by draining them.
 func suspectPartition(processes []Process) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}
@@ -109,7 +110,7 @@ func suspectPartition(processes []Process) string {
 	return ""
 }
 
-// maxListed keeps a reason within a line or two.
+// maxListed limits the IDs in a message, so that it fits in a line or two.
 const maxListed = 5
 
 func list(ids []raft.PeerID) string {

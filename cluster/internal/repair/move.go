@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// carryOut returns the first failure of a step.
+// execute runs the steps of a plan, and returns the first failure.
 func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
 		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
@@ -51,7 +51,7 @@ func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 		}
 	})
 	if !reported {
-		failure = err // of the survey with which a run begins
+		failure = err // the initial survey of mover.Run has failed
 	}
 	return failure
 }
@@ -62,9 +62,9 @@ func (r *round) deleted(g raft.GroupID) bool {
 
 var errCalledOff = errors.New("the plan is out of date")
 
-// proceed calls off the steps of a deleted group. While the round is closing it also calls off
-// those that have not begun. So a run ends early, without interrupting a move as the end of its
-// context would. A step reports a phase before it changes the group.
+// proceed cancels the steps of a deleted group and, while the round is closing, the steps that have not begun. Unlike
+// canceling the context, this ends a plan early without interrupting a move. It relies on each step reporting a phase
+// before it changes the group.
 func (r *round) proceed(g raft.GroupID) error {
 	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
 		return errCalledOff

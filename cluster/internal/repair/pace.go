@@ -7,30 +7,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Situation is all that a round of repair depends on, in a size that does not grow with the number
-// of groups.
+// Situation summarizes the inputs of a repair round. Its size does not depend on the number of groups.
 type Situation struct {
 	Decision
-	Directory uint64 // rises when the directory changes
+	Directory uint64 // increases when the directory group's state changes
 	Pulses    map[raft.PeerID]Pulse
 }
 
-// Pace decides when a round begins. A round asks every process about every group, so they are rare
-// while nothing changes, and become rare while the changes don't end. That also bounds the
-// harm of a step that something else undoes. Like a [Watch], it counts looks.
+// Pace decides when a repair round begins. A round asks every process about every group, so rounds are rare while
+// nothing changes, and back off while changes continue. The backoff also bounds the harm of a step that something else
+// keeps undoing. Like [Watch], Pace measures time by counting polls.
 type Pace struct {
-	Interval time.Duration // between looks
-	Longest  time.Duration // pause between rounds that are due
-	// Calm is the pause while nothing changes: a replica that hangs changes no pulse.
+	Interval time.Duration // time between polls
+	Longest  time.Duration // maximum backoff between rounds
+	// Calm is the time between rounds while nothing changes. Those rounds find hung replicas, which no Pulse shows.
 	Calm time.Duration
 
-	basis   *Situation    // of the last round
-	settled bool          // that has found nothing to do
-	pause   time.Duration // before the next round
-	waited  time.Duration // since the last one
+	basis   *Situation    // the situation when the last round began
+	settled bool          // the last round found nothing to do
+	pause   time.Duration // backoff before the next round
+	waited  time.Duration // time since the last round ended
 }
 
-// Begin is called at each look while no round runs, and reports whether one begins now.
+// Begin is called at each poll while no round is running, and reports whether to start a round.
 func (p *Pace) Begin(s Situation) bool {
 	p.waited += p.Interval
 	switch {
@@ -38,7 +37,7 @@ func (p *Pace) Begin(s Situation) bool {
 		p.pause = 0
 	case p.settled && p.waited < p.Calm && s.Directory == p.basis.Directory &&
 		maps.Equal(s.Pulses, p.basis.Pulses):
-		p.pause = max(0, p.pause-p.Interval) // calm earns a quick answer to the next change
+		p.pause = max(0, p.pause-p.Interval) // the backoff decays while nothing changes
 		return false
 	case p.waited < p.pause:
 		return false
@@ -47,12 +46,12 @@ func (p *Pace) Begin(s Situation) bool {
 	return true
 }
 
-// End is called when the round has ended. It is settled if it has found nothing to do or wait for.
+// End records the end of a round. settled is true if the round found nothing to do or wait for.
 func (p *Pace) End(settled bool) {
 	p.settled, p.waited, p.pause = settled, 0, min(max(2*p.pause, p.Interval), p.Longest)
 }
 
-// Outdated reports whether the last round began under another decision, or before a restart.
+// Outdated reports whether the decision has changed, or a process has restarted, since the last round began.
 func (p *Pace) Outdated(s Situation) bool {
 	return !s.Same(p.basis.Decision) ||
 		!maps.EqualFunc(p.basis.Pulses, s.Pulses, func(a, b Pulse) bool { return a.Run == b.Run })

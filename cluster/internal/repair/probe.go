@@ -16,26 +16,27 @@ import (
 )
 
 const (
-	// probeTime is for how long a probe waits for a new verdict. Kubernetes waits for a second.
+	// probeTime is how long Ready waits for a new result. Kubernetes times out after a second.
 	probeTime = 500 * time.Millisecond
-	// maxNamed is how many groups a probe asks about by name. Beyond that it asks about all.
+	// maxNamed is how many groups a readiness check requests by name. Beyond that it requests all groups.
 	maxNamed = 100
 )
 
-// probe runs one check of readiness at a time.
+// probe caches the result of the readiness check, and runs one check at a time.
 type probe struct {
-	readiness Readiness // belongs to the check that runs
+	readiness Readiness // accessed only by the running check
 	began     time.Time
 
 	mu       sync.Mutex
 	verdict  error
-	checking chan struct{} // closed when the check has ended; nil: none runs
-	// next is when the other processes may be asked again: everybody may call a probe.
+	checking chan struct{} // closed when the running check ends; nil if none is running
+	// next is the earliest time of the next check. It limits requests to other processes, because anyone may call the
+	// probe.
 	next time.Time
 }
 
-// Ready returns why this process is not ready, or nil; see [Readiness]. If the other processes are
-// slow to answer, that is the verdict of the check before.
+// Ready returns why this process is not ready, or nil; see [Readiness]. If the other processes are slow to answer, it
+// returns the result of the previous check.
 func (m *Loop) Ready(ctx context.Context) error {
 	p := &m.probe
 	p.mu.Lock()
@@ -57,7 +58,7 @@ func (m *Loop) Ready(ctx context.Context) error {
 	return p.verdict
 }
 
-// check ends at the latest when the endpoint is closed.
+// check runs one readiness check and stores the result. It returns at the latest when the endpoint is closed.
 func (m *Loop) check() {
 	p, own := &m.probe, m.own()
 	doubts, ask := p.readiness.Doubts(own)
@@ -82,7 +83,8 @@ func (m *Loop) check() {
 func (m *Loop) own() Own {
 	self, r := m.Host.ID(), &m.probe.readiness
 	own := Own{Groups: map[raft.GroupID]Replica{}}
-	changing := false // its vote may not count yet
+	// While the directory group's configuration is uncommitted, this process's vote may not count yet.
+	changing := false
 	if n := m.Member(); n != nil {
 		own.Directory = m.describe(n, true)
 		changing = own.Directory.Index > n.Status().Commit
@@ -92,7 +94,8 @@ func (m *Loop) own() Own {
 		stored[g] = true
 	}
 	m.Read(func(s *directory.State) {
-		// The copy has all groups once it has this start of the process. That needs a leader.
+		// The local copy is known to list all groups once it records this process's current run ID. Recording that ID
+		// needs a leader.
 		if p, listed := s.Process(self); !listed ||
 			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
 			own.Directory.Condition = Lacking
@@ -119,7 +122,7 @@ func (m *Loop) own() Own {
 	return own
 }
 
-// describe returns what a replica says about itself. It wakes no group.
+// describe returns the condition of a local replica. It does not wake a quiescent group.
 func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
 	s := n.Status()
 	c := &s.Configuration
@@ -141,7 +144,7 @@ func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
 	return r
 }
 
-// askAbout asks all other processes about some groups, and about the directory.
+// askAbout asks all other processes about the given groups, and whether the directory group has a leader.
 func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
 	var others []directory.Process
 	m.Read(func(s *directory.State) { others = s.Processes() })

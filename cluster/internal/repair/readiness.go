@@ -10,69 +10,70 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process is ready unless a group misses it. So while all are ready, any one may go, and a
-// process that is down, or a replica that is broken, makes no other process unready.
+// A process is ready unless some group lacks a working replica that this process should provide. So while all processes
+// are ready, any one of them may stop. A process that is down, or a broken replica, makes no other process unready.
 //
-// A process that joins with an empty disk may be the successor of one that is gone, which can't be
-// unready any longer. So the new one waits until every group has all its voters.
+// A process that joins with an empty disk may replace a lost process, which can't report itself unready. So the new
+// process stays unready until every group has all its voters.
 
-// Condition is what a replica says about itself.
+// Condition is the health of a local replica.
 type Condition uint8
 
 // The conditions. A replica that merely lags is Working, or load would make all processes unready.
 const (
-	Lacking    Condition = iota // it is not stored, or has no vote
+	Lacking    Condition = iota // not stored, or has no vote
 	Broken                      // see balance.Group.Broken
-	Leaderless                  // for longer than an election takes
+	Leaderless                  // without a leader for longer than an election takes
 	Working
 )
 
-// Replica is a process's part in one group.
+// Replica describes the local replica of one group.
 type Replica struct {
 	Condition Condition
 	Leader    raft.PeerID
-	Index     raft.Index    // of its configuration
-	Voters    []raft.PeerID // by that configuration, or else by the directory
+	Index     raft.Index    // index of its configuration
+	Voters    []raft.PeerID // from that configuration, or else from the directory group
 }
 
-// Own is what a process knows without asking.
+// Own holds the readiness facts that a process knows locally.
 type Own struct {
-	Directory Replica // it is Lacking while this process's copy may lack a group
-	// Groups has those that the process stores, that list it, and that [Readiness.Concerns].
+	// Directory is the local member of the directory group. It is Lacking while its state may be missing a group.
+	Directory Replica
+	// Groups holds the groups that the process stores, that list it as a member, or for which [Readiness.Concerns] is
+	// true.
 	Groups map[raft.GroupID]Replica
 }
 
-// Answers is what the other processes have said, after [Own] was taken.
+// Answers holds the replies of the other processes. They are collected after [Own].
 type Answers struct {
 	Reports balance.Cluster
 	Silent  []raft.PeerID
-	Drained []raft.PeerID // of either kind
-	Led     bool          // one of them has a leader of the directory
+	Drained []raft.PeerID // drained or retired
+	Led     bool          // some process knows a leader of the directory group
 }
 
-// Readiness decides whether a process is ready. It remembers what leaders have confirmed, so a
-// process whose replicas work asks nobody.
+// Readiness decides whether a process is ready. It caches the leaders' confirmations, so a process whose replicas work
+// sends no requests.
 type Readiness struct {
 	ID     raft.PeerID
-	Voters int  // that each group should have
-	Empty  bool // the process has started without replicas, and has not been ready since
-	// Patience is for how long a group may miss a process that has been ready, unless the replica is
-	// Broken. It covers creations, moves and elections.
+	Voters int  // the number of voters that each group should have
+	Empty  bool // the process started without replicas, and has not been ready since
+	// Patience is how long a replica may be unavailable before a ready process becomes unready. It covers group
+	// creations, moves and elections, and does not apply to a Broken replica.
 	Patience time.Duration
 
 	wasReady  bool
 	confirmed map[raft.GroupID]bool          // the leader has seen the replica work
-	missed    map[raft.GroupID]time.Duration // since when
+	missed    map[raft.GroupID]time.Duration // since when each group has lacked this process's replica
 }
 
-// Concerns reports whether a group matters although the process has no part in it.
+// Concerns reports whether a group must be checked even if the process has no replica of it.
 func (r *Readiness) Concerns(g raft.GroupID) bool {
 	_, missed := r.missed[g]
 	return missed || !r.wasReady
 }
 
-// Doubts returns the groups about which the other processes must be asked, in no order, and whether
-// they must be asked at all.
+// Doubts returns the groups to ask the other processes about, in no order, and whether to ask at all.
 func (r *Readiness) Doubts(own Own) (groups []raft.GroupID, ask bool) {
 	for g, replica := range own.Groups {
 		if replica.Condition != Working || !r.confirmed[g] {
@@ -82,8 +83,8 @@ func (r *Readiness) Doubts(own Own) (groups []raft.GroupID, ask bool) {
 	return groups, len(groups) > 0 || !r.wasReady || own.Directory.Condition != Working
 }
 
-// Judge returns why the process is not ready, or nil. The error names no group, because everybody
-// may read it; example is for the log.
+// Judge returns why the process is not ready, or nil. The error names no group, because anyone may read it. example is
+// an affected group, for the log.
 func (r *Readiness) Judge(now time.Duration, own Own, a Answers) (example raft.GroupID, err error) {
 	views := map[raft.GroupID]map[raft.PeerID]*balance.Group{}
 	for id, p := range a.Reports {
@@ -146,7 +147,7 @@ var (
 		"place; see raftctl members")
 )
 
-// leaderOf returns the view of the newest leader that works, or nil.
+// leaderOf returns the report of the working leader with the highest term, or nil.
 func leaderOf(views map[raft.PeerID]*balance.Group) (leader *balance.Group) {
 	for id, v := range views {
 		if v.Leader == id && !v.Broken(id) && (leader == nil || v.Term > leader.Term) {
@@ -156,13 +157,14 @@ func leaderOf(views map[raft.PeerID]*balance.Group) (leader *balance.Group) {
 	return leader
 }
 
-// confirms reports whether a leader counts on the replica, by a committed configuration.
+// confirms reports whether the leader has seen the local replica work, as a member of a committed configuration.
 func (r *Readiness) confirms(leader *balance.Group, own Replica) bool {
 	return leader != nil && !leader.Changing && own.Index >= leader.Index &&
 		leader.CheckTarget(r.ID) == nil && !slices.Contains(leader.Unconfirmed, r.ID)
 }
 
-// whyMissed returns why a group would be better off with an unconfirmed replica, or nil.
+// whyMissed returns why the group needs this process's unconfirmed replica, or nil if it doesn't. before is true if the
+// previous check found a reason too.
 func (r *Readiness) whyMissed(
 	own Replica, leader *balance.Group, views map[raft.PeerID]*balance.Group, a Answers, before bool,
 ) error {
@@ -171,7 +173,7 @@ func (r *Readiness) whyMissed(
 		case slices.Contains(voters, r.ID):
 			return [...]error{errLacking, errBroken, errBehind, errBehind}[own.Condition]
 		case r.awaits(voters, leader.Recovered(), a),
-			before && r.lostVoter(voters, false): // it is rebuilt in place
+			before && r.lostVoter(voters, false): // the replica was removed in order to be rebuilt here
 			return errIncomplete
 		}
 		return nil
@@ -193,7 +195,8 @@ func (r *Readiness) whyMissed(
 				return errIncomplete
 			}
 		}
-	case Broken: // it is missed if the others can elect a leader
+	case Broken:
+		// A broken replica counts only if the other voters can still elect a leader.
 		sound := 0
 		for _, id := range own.Voters {
 			if v := views[id]; silent(id) || v != nil && !v.Broken(id) {
@@ -219,9 +222,9 @@ func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool
 		(r.lostVoter(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
-// short reports whether a voter was removed. Except after a recovery, an odd number is a setting:
-// this process may be the first with a higher one, and the groups grow only when the directory's
-// leader has that, too.
+// lostVoter reports whether a group has too few voters because one was removed. Except after a forced recovery, an odd
+// count is taken to be configured: this process may be the first with a higher setting, and groups grow only once the
+// directory group's leader has that setting too.
 func (r *Readiness) lostVoter(voters []raft.PeerID, recovered bool) bool {
 	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }
@@ -236,7 +239,8 @@ func (r *Readiness) judgeDirectory(own Replica, a Answers) error {
 		}
 		return nil
 	}
-	lead := 1 // of the processes that it reaches, with itself, over the others
+	// lead is the number of reachable processes, including this one, minus the number of silent ones.
+	lead := 1
 	for id := range a.Reports {
 		if !slices.Contains(a.Drained, id) {
 			lead++

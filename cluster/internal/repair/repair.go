@@ -1,9 +1,9 @@
-// Package repair keeps the groups of a cluster whole and evenly spread. It runs on the leader of
-// the directory, and stores nothing: each round starts from what the processes report, so a new
-// leader finishes or undoes whatever the old one had begun.
+// Package repair replaces lost replicas and balances the groups of a cluster. It runs on the leader of the directory
+// group, and stores nothing: each round starts from the processes' reports, so a new leader finishes or undoes whatever
+// the old leader had begun.
 //
-// The pure types [Watch], [Policy] and [Pace] decide what may be done, package balance plans it,
-// and package placement carries it out. The requests travel over the members' transport.
+// The pure types [Watch], [Policy] and [Pace] decide what may be done, package balance plans the steps, and package
+// placement executes them. Requests use the members' transport.
 package repair
 
 import (
@@ -21,20 +21,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Options are all required.
+// Options configures a [Loop]. All fields are required.
 type Options struct {
-	// Read calls a function with this process's copy of the directory. Propose returns when that has
-	// applied a command.
+	// Read calls a function with the local copy of the directory group's state. Propose returns when that copy has
+	// applied the command.
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
-	// Answers reports whether a process answers through another one.
+	// Answers reports whether process id can be reached through process via.
 	Answers func(ctx context.Context, id, via raft.PeerID) bool
 
 	Host    *node.Host
-	Member  func() *node.Node // of the directory; nil until it runs
+	Member  func() *node.Node // the local member of the directory group; nil until it runs
 	Start   uint64            // the directory.Process.Run of this process
-	Version uint32            // of its program
+	Version uint32            // the version of this process's program
 	Empty   bool              // see [Readiness]
 
 	Endpoint        *rpc.Endpoint
@@ -44,7 +44,7 @@ type Options struct {
 	Voters          int // that each group should have, at least
 }
 
-// roster is the directory without its groups.
+// roster is the directory group's state without the list of groups.
 type roster struct {
 	index     raft.Index
 	paused    bool
@@ -52,10 +52,10 @@ type roster struct {
 }
 
 const (
-	// parallelMoves is how many groups change at a time. A Host copies as many snapshots at once.
+	// parallelMoves is how many groups are changed concurrently. A Host copies the same number of snapshots at once.
 	parallelMoves = 4
-	// parallelRepairs takes its place while groups miss a voter. Small groups spend their time on
-	// round trips, and large ones wait for their turn in the Host.
+	// parallelRepairs replaces parallelMoves while groups lack a voter. It can be high, because small groups spend
+	// their time on round trips, and the Host queues the snapshots of large groups.
 	parallelRepairs = 128
 	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
 	steadyTimeouts = 30
@@ -67,14 +67,14 @@ const (
 	patienceTimeouts = 30
 )
 
-// Loop repairs a cluster while [Loop.Run] is called.
+// Loop repairs a cluster while [Loop.Run] is running.
 type Loop struct {
 	Options
 	board board
 	probe probe
 }
 
-// New returns a Loop that does nothing yet.
+// New returns a Loop. Call [Loop.Run] to start repairs.
 func New(o Options) *Loop {
 	m := &Loop{Options: o}
 	m.probe.began, m.probe.verdict = time.Now(), errUnjoined
@@ -83,8 +83,8 @@ func New(o Options) *Loop {
 	return m
 }
 
-// Run repairs the cluster until ctx ends. Call it while this process leads the directory: silence
-// counts only within one call. The calls on an old and a new leader may overlap.
+// Run repairs the cluster until ctx ends. Call it while this process leads the directory group. Each call measures the
+// silence of processes from zero. Calls on an old and a new leader may overlap.
 func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()
 	interval := m.ElectionTimeout
@@ -93,7 +93,7 @@ func (m *Loop) Run(ctx context.Context) {
 	watch := Watch{Interval: interval, SteadyAfter: policy.SteadyAfter}
 	pace := Pace{Interval: interval, Longest: min(pauseTimeouts*interval, m.DeadAfter/4),
 		Calm: calmTimeouts * interval}
-	outages := Outages{} // belongs to the round that runs
+	outages := Outages{} // accessed only by the running round
 	var r *round
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -115,7 +115,7 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				// Only a survey finds a replica that has failed, so a long round makes way for one.
+				// Only a new round's survey detects a failed replica, so also end a round that has run for long.
 				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
 					r.closing.Store(true)
 				}
@@ -135,7 +135,7 @@ func (m *Loop) Run(ctx context.Context) {
 	}
 }
 
-// look asks all processes for their pulse.
+// poll requests a [Pulse] from every process, and waits at most one election timeout.
 func (m *Loop) poll(ctx context.Context, listed []directory.Process) []Process {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()

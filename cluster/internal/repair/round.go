@@ -14,18 +14,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// round is one survey, one plan, and its run.
+// round is one iteration of repair: it surveys the processes, makes a plan, and executes the plan.
 type round struct {
 	*Loop
 	decision Decision
-	now      time.Duration // when it began, by the looks
+	now      time.Duration // start time, measured by counting polls
 	outages  Outages
 	pulses   map[raft.PeerID]Pulse
-	states   map[raft.PeerID]notice.State // of the drained processes
+	states   map[raft.PeerID]notice.State // the states of drained and retired processes
 
-	client              // of the processes that are heard
-	closing atomic.Bool // the decision is out of date: steps under way end, and no other begins
-	ended   chan bool   // see run
+	client              // reaches the processes that answered the poll
+	closing atomic.Bool // running steps may finish, but no new step starts
+	ended   chan bool   // receives the result of run
 	moved   moved
 }
 
@@ -45,7 +45,7 @@ func (m *Loop) newRound(d Decision, listed roster) *round {
 	return r
 }
 
-// run reports whether there was nothing to do, and nothing to wait for.
+// run executes the round, and reports whether there was nothing to do and nothing to wait for.
 func (r *round) run(ctx context.Context) (settled bool) {
 	r.board.beginRound()
 	plan, err := r.plan(ctx)
@@ -58,12 +58,12 @@ func (r *round) run(ctx context.Context) (settled bool) {
 	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.closing.Load()
 }
 
-// plan surveys the processes, brings the directory up to date, and returns what is to be done.
+// plan surveys the processes, updates the directory group from their reports, and returns the repair plan.
 func (r *round) plan(ctx context.Context) (balance.Plan, error) {
-	groups := r.readyGroups() // before the survey, which then shows all of them
+	groups := r.readyGroups() // read first, so that the survey covers all of these groups
 	processes, err := r.survey(ctx, nil)
 	if err != nil {
-		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
+		return balance.Plan{}, err // a plan would misjudge a live process whose report is missing
 	}
 	for id, p := range processes {
 		if pulse := r.pulses[id]; pulse.HasVersion {
@@ -98,8 +98,8 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	return plan, r.forget(ctx, processes, seen)
 }
 
-// outsiders returns the members of groups that are no processes of the directory. Nobody watches
-// them, so they count as dead as soon as their group's leader misses them.
+// outsiders returns the group members that the directory group does not list as processes. They are not polled, so they
+// count as dead as soon as their group's leader can't reach them.
 func (r *round) outsiders() (ids []raft.PeerID) {
 	r.Read(func(s *directory.State) {
 		for g := range s.In(directory.Ready) {
@@ -113,7 +113,7 @@ func (r *round) outsiders() (ids []raft.PeerID) {
 	return ids
 }
 
-// unseen returns the groups of which no process that answers has a replica.
+// unseen returns the groups that have no replica on any process that answered.
 func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	for id := range groups {
 		if !seen[id] {
@@ -124,15 +124,16 @@ func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	return skips
 }
 
-// answersOthers asks one other process, which is enough for one link that is cut.
+// answersOthers reports whether id is reachable through one other process, which detects a single broken link.
 func (r *round) answersOthers(ctx context.Context, id raft.PeerID) bool {
 	heard := r.decision.Heard
 	other := slices.IndexFunc(heard, func(p raft.PeerID) bool { return p != r.Host.ID() })
 	return other >= 0 && r.Answers(ctx, id, heard[other])
 }
 
-// forget removes the dead processes on which no group counts. The routes speak for the groups that
-// no answer has shown. One that only the leader can't reach stays, or nobody would take its calls.
+// forget removes from the directory group the dead processes that no group needs. For groups missing from the survey,
+// it relies on the recorded routes. A process that only the leader can't reach is kept, because all processes would
+// otherwise reject its calls.
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assignmentsPerCommand keeps a command of the directory small.
+// assignmentsPerCommand keeps the directory group's commands small.
 const assignmentsPerCommand = 256
 
 type records map[raft.GroupID]directory.Group
@@ -37,8 +37,8 @@ func (m *Loop) record(id raft.GroupID) (g directory.Group) {
 	return g
 }
 
-// reassign records the members of the committed configurations that contradict the directory. That
-// ignores a configuration which is older than its own, and a group that was deleted meanwhile.
+// reassign updates the routes in the directory group where they differ from the groups' committed configurations. The
+// directory group ignores an outdated configuration, and a group that was deleted meanwhile.
 func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {
@@ -64,7 +64,7 @@ func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	return nil
 }
 
-// moved holds the groups whose members a run has changed, each with its newest member.
+// moved maps each group whose members the round has changed to its newest member.
 type moved struct {
 	mu     sync.Mutex
 	groups map[raft.GroupID]raft.PeerID
@@ -89,8 +89,8 @@ func (m *moved) take() (groups map[raft.GroupID]raft.PeerID) {
 	return groups
 }
 
-// followMoves keeps the routes up to date during a run, which may take hours. What it misses is
-// left to the survey of the next round.
+// followMoves updates the routes while a plan executes, which may take hours. The next round's survey corrects any
+// route that it misses.
 func (r *round) followMoves(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var follower sync.WaitGroup
@@ -118,7 +118,7 @@ func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID
 		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
 			url.Values{"group": {string(id)}}, &view)
 		if err == nil && view.Has(member) && !view.Changing {
-			view.Term = r.record(id).Term // a follower's own may be newer than its configuration
+			view.Term = r.record(id).Term // a follower's term may be newer than its configuration
 			views = append(views, view)
 		}
 	}

@@ -20,8 +20,8 @@ const (
 	placementService = "placement"
 )
 
-// Serve lets the processes that allow admits work on this one's Host. While fault returns an error,
-// they take this process for silent.
+// Serve registers the RPC services with which other processes poll this one and place replicas on its Host. allow
+// authorizes the callers. While fault returns an error, polls fail, so this process appears silent.
 func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func() error) {
 	e, host := m.Endpoint, m.Host
 	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
@@ -44,8 +44,8 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
 }
 
-// checkSide refuses a process that a recovery of the directory has left out. The majority that was
-// given up may run again, and would move replicas by a plan of its own.
+// checkNotExcluded rejects a process that a forced recovery of the directory group has excluded. The excluded majority
+// may come back, and would move replicas according to its own plan.
 func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil

@@ -6,28 +6,28 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Status is what the [Loop] of one process does. Only that of the directory's leader is Active; the
-// others have nothing but the counters.
+// Status describes the [Loop] of one process. Only the leader of the directory group is Active. On other processes only
+// the counters are set.
 type Status struct {
 	Active      bool `json:"active"`
 	Paused      bool `json:"paused,omitempty"`
-	Partitioned bool `json:"blind,omitempty"` // much is silent, so nothing is changed
-	// Waiting says why something is held back. Empty: nothing is.
+	Partitioned bool `json:"blind,omitempty"` // a network partition is suspected, so nothing is changed
+	// Waiting says why repairs or rebalancing are delayed. It is empty if they aren't.
 	Waiting string        `json:"waiting,omitempty"`
-	Silent  []raft.PeerID `json:"silent,omitempty"` // the dead among them
+	Silent  []raft.PeerID `json:"silent,omitempty"` // includes the dead processes
 	Dead    []raft.PeerID `json:"dead,omitempty"`
 
-	Moves   []Move `json:"moves,omitempty"`   // under way, by group
+	Moves   []Move `json:"moves,omitempty"`   // steps in progress, sorted by group
 	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended
 	// Skipped counts the groups that the last round had to leave as they were.
 	Skipped int `json:"skipped,omitempty"`
-	// Obstacle is the first failure of the last round, or else why that found nothing to do for a
-	// group. It begins with the group's id, if it concerns one. A step that succeeds ends it.
+	// Obstacle is the first failure of the last round, or else why the round skipped a group. It begins with the
+	// group's ID, if it concerns a group. A successful step clears it.
 	Obstacle string `json:"obstacle,omitempty"`
 
-	// These count since the process was started. Each round asks all processes about all groups.
+	// Rounds, Done and Failed count the rounds, successful steps and failed steps since the process started.
 	Rounds uint64 `json:"rounds"`
-	Done   uint64 `json:"done"` // steps
+	Done   uint64 `json:"done"`
 	Failed uint64 `json:"failed"`
 }
 

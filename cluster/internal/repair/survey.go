@@ -18,9 +18,9 @@ import (
 // requestTime bounds a request that this package makes itself.
 const requestTime = 20 * time.Second
 
-// client reaches the routes of package placement on some processes.
+// client calls the HTTP routes of package placement on a set of processes.
 type client struct {
-	hosts map[raft.PeerID]string // of their URLs: not every id is a valid host
+	hosts map[raft.PeerID]string // a made-up URL host for each process, because an ID may not be a valid host
 	wire  http.RoundTripper
 }
 

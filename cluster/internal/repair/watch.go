@@ -8,48 +8,49 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Pulse is what a process answers at each look. Its cost does not depend on the number of groups.
+// Pulse is a process's reply to a poll. Its cost does not depend on the number of groups.
 type Pulse struct {
 	Run     uint64 `json:"run,string"`     // differs after each start of the process
 	Changes uint64 `json:"changes,string"` // see notice.Keeper.Changes
-	// Led: its member of the directory knows a leader. The release 8c3307c8 does not say.
+	// Led is true if the process knows a leader of the directory group. Release 8c3307c8 does not send it.
 	Led bool `json:"led,omitempty"`
-	// Version is that of its program, if HasVersion. The release 8c3307c8 does not say. It is no
-	// pointer, because pulses are compared.
+	// Version is the version of the process's program, if HasVersion is set. Release 8c3307c8 does not send it. It is
+	// not a pointer, because pulses are compared with ==.
 	Version    uint32 `json:"version,omitempty"`
 	HasVersion bool   `json:"has_version,omitempty"`
 }
 
-// Process is a process of the directory, and what the looks have shown of it.
+// Process is a process of the cluster, with the results of polling it.
 type Process struct {
 	ID        raft.PeerID
 	Zone      string
 	Drained   bool
 	NoLeaders bool
 
-	Heard bool // at the last look
+	Heard bool // it answered the last poll
 	Pulse Pulse
-	// For is for how long it has been heard without a restart, or silent. The first look counts 0.
+	// For is how long the process has been continuously answering without a restart, or continuously silent. It is 0 at
+	// the first poll.
 	For time.Duration
-	// Away is the time since it was last heard for Watch.SteadyAfter: a process that crashes again and
-	// again is as useless as a silent one.
+	// Away is how long the process has been unreliable. It keeps growing until the process has answered for
+	// Watch.SteadyAfter, because a process in a crash loop is as useless as a silent one.
 	Away time.Duration
 }
 
-// Watch measures for how long processes have been heard or silent. It counts looks instead of
-// reading a clock, so time in which the watcher was frozen counts against nobody. Each leader of
-// the directory begins with a new Watch.
+// Watch measures how long processes have been answering or silent. It counts polls instead of reading a clock, so that
+// a pause of the watcher itself doesn't count against any process. Each leader of the directory group starts with a new
+// Watch.
 type Watch struct {
-	Interval    time.Duration // between looks, at least
+	Interval    time.Duration // minimum time between polls
 	SteadyAfter time.Duration // see [Policy]
 
 	before map[raft.PeerID]Process
 }
 
-// See takes a look, and sets For and Away in each process.
+// See records the results of a poll, and sets For and Away in each process.
 //
-// While much is silent, silence does not count: the fault is probably the network's. So when a zone
-// returns, its slowest process is not taken for dead.
+// Away stays 0 while a network partition is suspected. So when a zone returns, its slowest process is not declared
+// dead.
 func (w *Watch) See(processes []Process) {
 	partition, now := suspectPartition(processes) != "", map[raft.PeerID]Process{}
 	for i := range processes {
@@ -68,11 +69,10 @@ func (w *Watch) See(processes []Process) {
 	w.before = now
 }
 
-// Outages has the voters that their groups could not use at the last survey, each with the time of
-// the first survey in a row that has shown it.
+// Outages maps each voter that was unusable in the last survey to the time since which it has been unusable.
 type Outages map[balance.Voter]time.Duration
 
-// See takes a survey, and returns the voters that have been unusable for some time.
+// See records the unusable voters of a survey, and returns those that have been unusable for at least limit.
 func (o Outages) See(now, limit time.Duration, unusable []balance.Voter) map[balance.Voter]bool {
 	before, overdue := maps.Clone(o), map[balance.Voter]bool{}
 	clear(o)

@@ -10,8 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxCalls is how many calls of one service of one peer are in progress at most. The peer refuses
-// those beyond Service.MaxRequests.
+// maxCalls limits the calls in progress to one service of one peer. The peer also enforces Service.MaxRequests.
 const maxCalls = 1 << 18
 
 // call is a request of this process that waits for its reply.
@@ -22,15 +21,15 @@ type call struct {
 	reply   assembly
 	failed  bool          // the reply is an encoded error
 	err     error         // why there is no reply
-	done    chan struct{} // closed when it has left Endpoint.calls
+	done    chan struct{} // closed when the call is removed from Endpoint.calls
 }
 
-// Call has a service of a process answer a request. That may be this process. It waits until ctx
-// ends, or the peer has been silent for [Options].Patience. It does not keep the body.
+// Call sends a request to a service of a process, which may be this process, and returns the reply. It gives up when
+// ctx ends, or when the peer has been silent for [Options].Patience. It does not retain body.
 //
-// An error of the service keeps its text, its sentinels and the fields of its [raft.Error]. Any
-// other error wraps [ErrNotServed] or [ErrNoAnswer]. A service wraps those only if it passes the
-// request on, and they are true of that.
+// An error returned by the service keeps its text, its sentinels and the fields of its [raft.Error]. Any other error
+// wraps [ErrNotServed] or [ErrNoAnswer]. A service may wrap those two only if it forwards the request and they describe
+// the forwarded call.
 func (e *Endpoint) Call(
 	ctx context.Context, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
@@ -67,17 +66,16 @@ func callError(to raft.Peer, outcome, cause error) error {
 	return fmt.Errorf("process %s: %w: %w", to.ID, outcome, cause)
 }
 
-// Silent reports whether there is [Endpoint.Trouble] with a peer.
+// Silent reports whether [Endpoint.Trouble] returns an error for a peer.
 func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != nil }
 
 var errOneWay = errors.New("it can't reach this process")
 
-// Trouble returns why the last attempt to reach a peer has failed, or that the peer can't send its
-// replies, or nil. It does not wait, but tries again in the background, so that a later answer is
-// up to date.
+// Trouble returns an error if the last attempt to reach a peer failed, or if the peer can't send its replies. It does
+// not block, but retries in the background, so that a later result is up to date.
 //
-// A suspicion is what else speaks against the peer, or nil. It counts as a failed attempt, unless
-// the peer has just answered.
+// suspicion is other evidence that the peer is down, or nil. It counts as a failed attempt, unless the peer has just
+// answered.
 func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -120,7 +118,7 @@ func (e *Endpoint) callSelf(
 	defer context.AfterFunc(e.ctx, cancel)()
 	reply, err := s.serve(ctx, self.ID, bytes.Clone(body))
 	if err != nil {
-		return nil, e.errors.decode(e.errors.encode(err)) // as from any other process
+		return nil, e.errors.decode(e.errors.encode(err)) // return the same error as a remote call would
 	}
 	return reply, nil
 }
@@ -134,7 +132,8 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 		return nil, err
 	}
 	if len(l.flights) == 0 && e.now-l.provenAt > 2*patienceTicks {
-		l.proven = false // it has only carried replies, so nothing has checked it since
+		// The link has carried only replies, so nothing has checked lately that the peer is alive.
+		l.proven = false
 	}
 	q := l.queue(service, true)
 	if q.calls >= maxCalls {
@@ -149,7 +148,7 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 	return c, nil
 }
 
-// end wakes the caller.
+// end completes a call, and wakes its caller.
 func (e *Endpoint) end(c *call, err error) {
 	delete(e.calls, c.id)
 	c.queue.calls--
@@ -158,7 +157,8 @@ func (e *Endpoint) end(c *call, err error) {
 	close(c.done)
 }
 
-// failCall ends a call without a reply. The peer serves a request only if it has all of its parts.
+// failCall ends a call without a reply. The peer serves only complete requests, so a partly sent request is known not
+// to be served.
 func (e *Endpoint) failCall(c *call, cause error) {
 	outcome := ErrNoAnswer
 	switch {
@@ -170,7 +170,7 @@ func (e *Endpoint) failCall(c *call, cause error) {
 	e.end(c, callError(c.link.peer, outcome, cause))
 }
 
-// giveUp fails a call, unless it has ended, and tells the peer.
+// giveUp fails a call that is still in progress, and asks the peer to cancel it.
 func (e *Endpoint) giveUp(c *call, cause error) {
 	if e.calls[c.id] != c {
 		return

@@ -1,13 +1,12 @@
 // Package rpc lets a process send a request to another process of its cluster, and get the reply.
 //
-// It needs nothing but Call of the members' transport, whose mutual TLS proves the sender. But Call
-// alone would not do: its bodies are small, few may be in progress, and each is expensive. So a
-// call of the transport carries a batch of frames, and is acknowledged at once. Many small requests
-// share a batch, and a large one takes many. Replies return in batches of the other process, each
-// when it is ready.
+// It needs only the Call method of the members' transport, whose mutual TLS authenticates the sender. But Call alone is
+// not enough: its bodies are small, few calls may be in progress, and each is expensive. So each transport call carries
+// a batch of frames, and is acknowledged at once. Many small requests share a batch, and a large request spans many.
+// Each reply returns when it is ready, in the peer's own batches.
 //
-// A request is served at most once, also if the transport repeats a batch. Because acknowledgements
-// don't wait for any handler, they tell a peer that is frozen from a request that takes long.
+// A request is served at most once, even if the transport delivers a batch twice. Acknowledgements don't wait for
+// handlers, so they distinguish a frozen peer from a slow request.
 //
 // The format is in docs/internals/FORMAT.md.
 package rpc
@@ -37,18 +36,17 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
-// ErrInterrupted is the [ErrNoAnswer] of a request that the peer has acknowledged, or whose
-// connection has broken under it. So the peer was alive then, and the request may be why it has
-// fallen silent.
+// ErrInterrupted is an [ErrNoAnswer] for a request that the peer acknowledged, or whose connection broke while carrying
+// it. The peer was alive at that time, so the request may have caused its silence.
 var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
 
-// Time is counted in ticks, so that a process that was frozen itself does not blame its peers.
+// Timeouts are counted in ticks, so that a process that was paused itself does not blame its peers.
 const (
-	patienceTicks = 4                  // Options.Patience
-	lostTicks     = 4 * patienceTicks  // for one batch, while others are acknowledged
-	orphanTicks   = 8 * patienceTicks  // until a request ends whose caller no longer asks for it
-	idleTicks     = 60 * patienceTicks // until a link without traffic is forgotten
-	tokenTicks    = 2 * idleTicks      // for which a token is valid
+	patienceTicks = 4                  // ticks in Options.Patience
+	lostTicks     = 4 * patienceTicks  // timeout for one batch while others are acknowledged
+	orphanTicks   = 8 * patienceTicks  // until a request is canceled whose caller has stopped probing
+	idleTicks     = 60 * patienceTicks // until a link without traffic is deleted
+	tokenTicks    = 2 * idleTicks      // lifetime of a token; see stamp.go
 )
 
 // Options are the settings of an [Endpoint].
@@ -59,8 +57,8 @@ type Options struct {
 	// Patience is how long a peer may acknowledge nothing before the calls to it fail. The default is
 	// one second.
 	Patience time.Duration
-	// Errors are sentinels that keep their identity on the way to the caller, as those of package raft
-	// do. Their names are part of the wire format.
+	// Errors holds additional sentinel errors that errors.Is recognizes on the caller's side, like those of package
+	// raft. The map's keys are part of the wire format.
 	Errors map[string]error
 }
 
@@ -69,20 +67,21 @@ type Endpoint struct {
 	opts   Options
 	errors errorCodec
 	began  time.Time
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // goroutines begin with mu held, while ctx has not ended
+	wg     sync.WaitGroup // add goroutines only with mu held, and before ctx is canceled
 
-	mu       sync.Mutex
-	closing  bool
-	now      int    // ticks
-	lastID   uint64 // begins at random, so that no reply to an earlier run is taken for a new one
+	mu      sync.Mutex
+	closing bool
+	now     int // current time, in ticks
+	// lastID is the last call ID. It starts at random, so that a reply from before a restart matches no new call.
+	lastID   uint64
 	services map[string]*service
 	links    map[raft.Peer]*link
 	calls    map[uint64]*call
 	requests map[requestKey]*request
 	stamps   stamps
-	idle     []chan func() // see spawn
+	idle     []chan func() // idle worker goroutines; see spawn
 }
 
 // New registers an endpoint with the transport.
@@ -106,9 +105,8 @@ func New(o Options) (*Endpoint, error) {
 	return e, nil
 }
 
-// Close refuses new requests, and gives the others a quarter of [Options].Patience to be answered.
-// Then it ends their contexts, fails the calls in progress, and waits for all handlers. The
-// transport stays open.
+// Close rejects new requests, and waits a quarter of [Options].Patience for running requests to be answered. Then it
+// cancels their contexts, fails the outgoing calls, and waits for all handlers. The transport stays open.
 func (e *Endpoint) Close() {
 	e.mu.Lock()
 	e.closing = true
@@ -137,7 +135,7 @@ func (e *Endpoint) Close() {
 	e.wg.Wait()
 }
 
-// linger waits a short while for something to end. It releases the lock meanwhile.
+// linger waits while lasts returns true, for at most a quarter of Options.Patience. It releases e.mu meanwhile.
 func (e *Endpoint) linger(lasts func() bool) {
 	for begun := time.Now(); lasts() && time.Since(begun) < e.opts.Patience/4; {
 		e.mu.Unlock()
@@ -178,14 +176,14 @@ func (e *Endpoint) tick() {
 	}
 }
 
-// receiver is what the transport calls.
+// receiver implements the transport's callbacks for an Endpoint.
 type receiver struct{ e *Endpoint }
 
 // Receive implements transport.Handler. An endpoint gets no messages.
 func (receiver) Receive([]raft.Message) {}
 
-// StreamBroken implements transport.BreakWatcher. The peer is probably gone, so the next request
-// waits for a sign of life: if none comes, its caller knows that it was not served.
+// StreamBroken implements transport.BreakWatcher. The peer is probably down, so new requests wait for an
+// acknowledgement first. If none comes, their callers know that they were not served.
 func (r receiver) StreamBroken(from raft.PeerID) {
 	r.e.mu.Lock()
 	defer r.e.mu.Unlock()
@@ -197,8 +195,8 @@ func (r receiver) StreamBroken(from raft.PeerID) {
 	}
 }
 
-// Serve implements transport.Server. It takes a batch, and returns the acknowledgement. After an
-// error, nothing of the batch has had any effect.
+// Serve implements transport.Server. It processes a batch, and returns the acknowledgement. If it returns an error, the
+// batch has had no effect.
 func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func(), error) {
 	b, err := decodeBatch(req.Body)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sentinels are the errors that keep their identity between any two endpoints, by their names on
-// the wire.
+// sentinels maps wire names to the errors that errors.Is recognizes across all endpoints.
 var sentinels = map[string]error{
 	"not-leader": raft.ErrNotLeader, "no-leader": raft.ErrNoLeader,
 	"leadership-lost": raft.ErrLeadershipLost, "transferring": raft.ErrTransferring,
@@ -28,14 +27,14 @@ var sentinels = map[string]error{
 	"not-served": ErrNotServed, "no-answer": ErrNoAnswer, "interrupted": ErrInterrupted,
 }
 
-// The shapes of an error.
+// The first byte of an encoded error is one of these shapes.
 const (
 	shapePlain   = 0
-	shapeRaft    = 1 // it is a *raft.Error
-	shapeWrapped = 2 // it wraps one
+	shapeRaft    = 1 // a *raft.Error
+	shapeWrapped = 2 // an error that wraps a *raft.Error
 )
 
-// maxTextBytes is where the texts of an error are cut off.
+// maxTextBytes is the length at which an error's text is truncated.
 const maxTextBytes = 4 << 10
 
 type errorCodec struct {
@@ -70,7 +69,7 @@ func (c errorCodec) encode(err error) []byte {
 	return b
 }
 
-// decode returns the error that b stands for, or else what is wrong with b.
+// decode returns the error that b encodes, or a decoding error if b is malformed.
 func (c errorCodec) decode(b []byte) error {
 	r := Fields{Rest: b}
 	cause := &remoteError{}

@@ -20,8 +20,8 @@ func Sender(ctx context.Context) (raft.PeerID, bool) {
 	return id, ok
 }
 
-// ServeHTTP returns a [Service].Serve for the requests of [Endpoint.RoundTripper]. Requests and
-// responses are those of HTTP/1.1, each in one piece, so nothing is streamed.
+// ServeHTTP adapts h to [Service].Serve, for requests from [Endpoint.RoundTripper]. Requests and responses use the
+// format of HTTP/1.1, and are buffered whole, not streamed.
 func ServeHTTP(h http.Handler) func(context.Context, raft.PeerID, []byte) ([]byte, error) {
 	return func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(body)))
@@ -54,7 +54,7 @@ func (w *response) WriteHeader(status int) {
 	}
 }
 
-// Write fails once the body is too large. The caller then gets an error, not a part of it.
+// Write fails once the body is too large. The caller then gets an error, not a truncated body.
 func (w *response) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
 	if w.body.Len() > MaxBytes {
@@ -79,7 +79,7 @@ type roundTripper struct {
 
 func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	var request bytes.Buffer
-	if err := r.Write(&request); err != nil { // it closes the body
+	if err := r.Write(&request); err != nil { // Write closes the request's body
 		return nil, err
 	}
 	to, ok := t.find(r.URL.Host)

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// window is how many batches are on their way to one peer. It leaves three quarters of the room
-	// that the transports have for such calls to the members' own requests.
+	// window is the maximum number of batches in flight to one peer. It leaves three quarters of the transport's
+	// capacity for such calls to the members' own requests.
 	window = 8
-	// partBytes is how much of one body is sent before the next one has its turn.
+	// partBytes is how much of one body is sent before the next body has its turn.
 	partBytes = 16 << 10
 	maxLinks  = 4096
-	// maxNotes bounds the probes and cancellations that wait. The peer does without one that is lost.
+	// maxNotes bounds the queued probes and cancellations. The peer tolerates their loss.
 	maxNotes = maxCalls
 )
 
@@ -31,31 +31,32 @@ type link struct {
 	e      *Endpoint
 	peer   raft.Peer
 	usedAt int
-	// Requests wait until the peer has acknowledged something. So those for a peer that is gone,
-	// refuses this process or is of an earlier release are known not to be served.
+	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Until then requests are not sent.
+	// So if the peer is down, rejects this process or runs an earlier release, they are known not to be served.
 	proven   bool
 	provenAt int
-	failure  error // nil once something is acknowledged
+	failure  error // why the link last failed; cleared by an acknowledgement
 	oneWay   bool  // the peer has said that it can't reach this process
-	heard    int   // the batches of the peer
+	heard    int   // number of batches received from the peer
 
-	leavingUntil int // the tick until which the peer's farewell counts
+	// leavingUntil is the tick until which the peer counts as stopping, after it has sent kindFarewell.
+	leavingUntil int
 
-	stamp stamp // of the last batch, but with the last token
+	stamp stamp // the stamp of the last batch, updated with the newest token
 
-	pingDue  bool // a batch is due, even an empty one
+	pingDue  bool // a batch must be sent, even if it is empty
 	notes    []frame
 	queues   []*queue
-	turn     int // among the queues
+	turn     int // round-robin position in queues
 	flights  map[*flight]bool
 	starting bool // a goroutine is about to fill a batch
 }
 
-// queue has the requests for one service, or the replies of one.
+// queue holds either the outgoing requests or the outgoing replies of one service.
 type queue struct {
 	service  []byte
 	requests bool
-	calls    int // in progress
+	calls    int // calls in progress
 	waiting  []*outgoing
 }
 
@@ -65,12 +66,12 @@ type outgoing struct {
 	id       uint64
 	body     []byte
 	queue    *queue
-	of       *request // if it is a reply
+	of       *request // the request that this reply answers; nil for a request
 	taken    int      // bytes that were put into batches
 	allTaken bool
-	inFlight int  // parts
-	refused  bool // the peer has not taken some part
-	cutShort bool // the connection has broken while it carried some part
+	inFlight int  // unacknowledged parts
+	refused  bool // the peer rejected a part
+	cutShort bool // the connection broke while it carried a part
 	dropped  bool
 }
 
@@ -80,7 +81,7 @@ func (o *outgoing) delivered() bool { return o.allTaken && o.inFlight == 0 }
 // flight is a batch that is not acknowledged yet.
 type flight struct {
 	sentAt int
-	heard  int // link.heard then
+	heard  int // link.heard when the batch was sent
 	stamp  stamp
 	parts  []*outgoing
 	cancel context.CancelFunc
@@ -128,7 +129,7 @@ func (l *link) notify(kind byte, id uint64) {
 	}
 }
 
-// greet makes sure that something is on its way, which the peer must acknowledge.
+// ping ensures that a batch is in flight, so that the peer has to send an acknowledgement.
 func (l *link) ping() {
 	if len(l.flights) == 0 {
 		l.pingDue = true
@@ -136,8 +137,8 @@ func (l *link) ping() {
 	}
 }
 
-// hear notes a batch of the peer, and reports whether the other direction has failed. Then it tries
-// that again.
+// recordIncoming counts a batch from the peer, and reports whether sending to the peer has failed. If so, it retries
+// with a ping.
 func (l *link) recordIncoming() (failed bool) {
 	l.heard++
 	if l.oneWay = false; l.failure != nil {
@@ -147,11 +148,12 @@ func (l *link) recordIncoming() (failed bool) {
 	return l.failure != nil
 }
 
-// leaving reports whether the peer has just said that it stops. It has sent its replies before.
+// leaving reports whether the peer has just announced that it is stopping. It sends its replies before that
+// announcement.
 func (l *link) leaving() bool { return l.e.now < l.leavingUntil }
 
-// await is called in each tick for a call in progress. It keeps the request alive at the peer, and
-// finds out if the peer is gone or the reply is lost.
+// keepAlive is called at each tick for a call in progress. It keeps the peer from canceling the request, and detects a
+// dead peer or a lost reply.
 func (l *link) keepAlive(c *call) {
 	l.usedAt = l.e.now
 	age := l.e.now - c.beganAt
@@ -172,7 +174,7 @@ func (l *link) tick() {
 			return
 		}
 	}
-	// The next request should not be the one to find out that the peer is gone.
+	// Ping an idle link, so that a dead peer is detected before the next request is sent to it.
 	calling := slices.ContainsFunc(l.queues, func(q *queue) bool { return q.requests })
 	if calling && l.proven && now-l.provenAt >= patienceTicks {
 		l.ping()
@@ -181,7 +183,7 @@ func (l *link) tick() {
 
 func (l *link) sending() bool { return len(l.notes) > 0 || len(l.flights) > 0 }
 
-// fail ends everything that is in progress, like a connection that breaks.
+// fail aborts all calls, replies and batches on the link, as if a connection had broken.
 func (l *link) fail(cause error) {
 	e := l.e
 	for _, c := range e.calls {
@@ -231,7 +233,7 @@ func (l *link) send() {
 	buffer := buffers.Get().(*[transport.MaxRequestBytes]byte)
 	defer buffers.Put(buffer)
 	for again := true; again; {
-		runtime.Gosched() // callers that are about to run join this batch
+		runtime.Gosched() // let runnable callers add their requests to this batch
 		ctx, cancel := context.WithCancel(context.Background())
 		f := &flight{cancel: cancel}
 		e.mu.Lock()
@@ -250,10 +252,11 @@ func (l *link) send() {
 		began := time.Now()
 		ack, err := l.transmit(ctx, body)
 		if uptime, stale := ack.find(kindStale); stale && time.Since(began) <= time.Duration(uptime) {
-			// The peer has restarted before the batch was sent, so no earlier run has seen it.
+			// The peer restarted before the batch was sent, so it can't have seen the batch before. Resend with the new
+			// token.
 			renewed := f.stamp
 			renewed.token, _ = ack.find(kindToken)
-			renewed.append(head) // in the place of the old one
+			renewed.append(head) // overwrites the old stamp in body
 			ack, err = l.transmit(ctx, body)
 		}
 		if _, stale := ack.find(kindStale); stale {
@@ -272,7 +275,7 @@ func (l *link) send() {
 	}
 }
 
-// nextStamp returns the stamp of a new batch, with a slot that no flight has.
+// nextStamp returns the stamp for a new batch, with a window slot that no batch in flight uses.
 func (l *link) nextStamp() stamp {
 	var used [window]bool
 	for f := range l.flights {
@@ -283,7 +286,7 @@ func (l *link) nextStamp() stamp {
 	return l.stamp
 }
 
-// fill appends frames to a batch. The queues take turns, and so do the bodies in each.
+// fill appends frames to a batch, in round-robin order among the queues, and among the bodies in each queue.
 func (l *link) fill(f *flight, b []byte) []byte {
 	room := func() int { return transport.MaxRequestBytes - frameOverhead - len(b) }
 	l.pingDue = false
@@ -317,7 +320,7 @@ func (l *link) fill(f *flight, b []byte) []byte {
 	return b
 }
 
-// transmit returns the acknowledgement of a batch.
+// transmit sends a batch, and returns its acknowledgement.
 func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 	o := &l.e.opts
 	r := transport.Request{Cluster: o.Cluster, Group: Group, From: o.ID, To: l.peer.ID,
@@ -327,7 +330,7 @@ func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 		if err == nil {
 			return decodeBatch(ack)
 		}
-		if !errors.Is(err, raft.ErrBusy) { // which means that the peer has not seen it
+		if !errors.Is(err, raft.ErrBusy) { // after ErrBusy the peer has not seen the batch, so retry
 			return batch{}, err
 		}
 		select {
@@ -338,7 +341,7 @@ func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 	}
 }
 
-// land handles the end of a flight.
+// finishFlight handles the acknowledgement or the failure of a batch.
 func (l *link) finishFlight(f *flight, ack batch, err error) {
 	e := l.e
 	if err != nil {
@@ -347,12 +350,13 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 			err = fmt.Errorf("it takes no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
-		// Without a farewell this may be the answer to a repetition, after a crash and a restart.
+		// These errors prove a rejection only if the peer announced its stop. Otherwise the transport may have resent
+		// the batch after the peer served it, crashed and restarted.
 		refused := l.leaving() && (absent || errors.Is(err, transport.ErrServe))
 		for _, o := range f.parts {
 			o.refused = o.refused || refused
 		}
-		// An earlier batch may have had a connection, even if this one has found none.
+		// An earlier batch may have reached the peer, even if this batch found no connection.
 		broken := errors.Is(err, io.ErrUnexpectedEOF)
 		for other := range l.flights {
 			for _, o := range other.parts {

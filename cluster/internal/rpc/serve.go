@@ -9,11 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Service answers one kind of requests. Each has its own limits, so that none crowds out another.
+// Service handles one kind of request. Each service has its own limits, so that it can't starve the others.
 type Service struct {
-	// Allow returns why a process may not use the service, or nil. It is asked before a request takes
-	// any memory. It must not block, nor call the endpoint. If it is nil, every process that the
-	// transport lets in may use the service.
+	// Allow returns why a process may not use the service, or nil. It is called before memory is allocated for a
+	// request. It must not block, nor call the endpoint. If it is nil, every process that the transport accepts may use
+	// the service.
 	Allow func(from raft.PeerID) error
 	// Serve runs in a goroutine of its own, and may keep the body. It must return soon after ctx ends,
 	// which happens when the caller gives up or is gone. The reply must not change afterwards.
@@ -23,17 +23,17 @@ type Service struct {
 	MaxRequests, MaxBytes int
 }
 
-// ErrReplyDropped means that a request was served, but its reply was too large, or found no room.
+// ErrReplyDropped means that a request was served, but its reply exceeded [MaxBytes] or the service's memory limit.
 var ErrReplyDropped = errors.New("the request was served, but its reply was dropped")
 
 type service struct {
 	Service
 	name            string
-	requests, bytes int // in progress
+	requests, bytes int // totals of the requests in progress
 }
 
-// Handle offers a service under a name of up to 64 bytes, which is part of the wire format. Until
-// then, requests for it are refused with errors.ErrUnsupported.
+// Handle registers a service under a name of up to 64 bytes, which is part of the wire format. Requests for an
+// unregistered service fail with errors.ErrUnsupported.
 func (e *Endpoint) Handle(name string, s Service) {
 	s.MaxRequests, s.MaxBytes = cmp.Or(s.MaxRequests, 4096), cmp.Or(s.MaxBytes, 2*MaxBytes)
 	e.mu.Lock()
@@ -41,7 +41,7 @@ func (e *Endpoint) Handle(name string, s Service) {
 	e.services[name] = &service{Service: s, name: name}
 }
 
-// admit makes room for a request, until release.
+// admit authorizes a request, and reserves capacity for it. The caller must call release later.
 func (e *Endpoint) admit(from raft.PeerID, name []byte, bytes int) (*service, error) {
 	s := e.services[string(name)]
 	switch {
@@ -73,7 +73,7 @@ func (s *service) busy() error {
 		s.name, s.requests, s.bytes)
 }
 
-// serve calls the handler. Another process's request must not end this one by a panic.
+// serve calls the handler. It recovers from panics, so that a remote request can't crash this process.
 func (s *service) serve(
 	ctx context.Context, from raft.PeerID, body []byte,
 ) (reply []byte, err error) {
@@ -100,14 +100,15 @@ type request struct {
 	key     requestKey
 	from    raft.Peer
 	service *service
-	bytes   int // counted by the service
-	askedAt int // when the caller last showed that it waits
+	bytes   int // this request's share of service.bytes
+	askedAt int // tick of the caller's last part or probe
 	cancel  context.CancelFunc
 	running bool
 	reply   outgoing
 }
 
-// takeRequest takes a part of a request. After an error, the request will never be complete.
+// takeRequest stores a part of a request, and starts the handler after the last part. After an error, the request will
+// never be complete.
 func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	key := requestKey{from.ID, f.id}
 	r := e.requests[key]
@@ -128,8 +129,8 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	return nil
 }
 
-// takeProbe reports whether a reply will come. The caller has delivered all parts, so a request
-// that lacks some has lost them in a restart.
+// takeProbe reports whether a reply will come. Callers probe only after delivering all parts, so an incomplete request
+// has lost parts in a restart.
 func (e *Endpoint) takeProbe(key requestKey) bool {
 	r := e.requests[key]
 	if r == nil || r.cancel == nil {
@@ -153,7 +154,7 @@ func (e *Endpoint) answer(ctx context.Context, r *request) {
 		e.abandon(r)
 		return
 	}
-	// Small replies always fit: MaxRequests bounds them.
+	// Small replies are exempt from MaxBytes, because MaxRequests bounds their total.
 	if len(reply) > partBytes && s.bytes-r.bytes+len(reply) > s.MaxBytes {
 		kind, reply = kindFailure, e.errors.encode(fmt.Errorf("%w: %w", ErrReplyDropped, s.busy()))
 	}
@@ -163,7 +164,7 @@ func (e *Endpoint) answer(ctx context.Context, r *request) {
 	l.push(&r.reply)
 }
 
-// abandon ends a request. It keeps its room until its handler has returned.
+// abandon cancels a request. Its capacity stays reserved until its handler has returned.
 func (e *Endpoint) abandon(r *request) {
 	if r.cancel != nil {
 		r.cancel()

@@ -10,23 +10,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A transport may deliver a batch again, at any later time. So each batch has a stamp, and the
-// receiver takes it once.
+// A transport may deliver a batch again, at any later time. So each batch has a stamp, with which the receiver detects
+// duplicates.
 //
-// A link has at most one batch on its way in each slot of its window, and numbers its batches. So
-// the receiver needs only the last number of each slot. It forgets those when it restarts, and when
-// the link has been idle for long. That is safe, because a batch with requests must also show a
-// token from a recent acknowledgement, and those have expired by then.
+// A link numbers its batches, and has at most one batch in flight in each slot of its window. So the receiver needs
+// only the last number of each slot. It forgets those numbers when it restarts, or when the link has long been idle.
+// That is safe, because a batch with requests must also carry a token from a recent acknowledgement, and the tokens of
+// old batches have expired by then.
 
-// stamp tells a batch from all others.
+// stamp identifies a batch uniquely.
 type stamp struct {
-	link   uint64 // drawn at random
+	link   uint64 // random ID of the sending link
 	token  uint64
 	number uint64
 	slot   byte
 }
 
-// append always appends the same number of bytes.
+// append encodes the stamp. Its length is fixed, so it can be overwritten in place.
 func (s stamp) append(b []byte) []byte {
 	var data [17]byte
 	binary.LittleEndian.PutUint64(data[:], s.token)
@@ -44,9 +44,9 @@ func decodeStamp(f *frame) (stamp, error) {
 	return s, r.Err()
 }
 
-// stamps is what a receiver remembers.
+// stamps is the receiver's state for detecting duplicate batches.
 type stamps struct {
-	token uint64 // begins at random, and counts the ticks
+	token uint64 // the current token; starts at random, and increases with each tick
 	links map[linkKey]*slots
 }
 
@@ -57,7 +57,7 @@ type linkKey struct {
 
 type slots struct {
 	last  [window]uint64
-	token uint64 // the receiver's, at the last batch
+	token uint64 // stamps.token when the last batch arrived
 }
 
 func newStamps(random uint64) stamps { return stamps{random, map[linkKey]*slots{}} }
@@ -74,10 +74,10 @@ var (
 	errStale    = errors.New("the token of the batch has expired")
 )
 
-// admit returns nil if a batch is to be taken, which it does once for each that has a stamp.
+// admit returns nil if a batch should be processed. It accepts each stamped batch at most once.
 func (s *stamps) admit(from raft.PeerID, frames []frame) error {
 	if len(frames) < 2 || frames[0].kind != kindStamp {
-		return nil // it is empty, or of an earlier release
+		return nil // an empty batch, or one from an earlier release
 	}
 	st, err := decodeStamp(&frames[0])
 	if err != nil {

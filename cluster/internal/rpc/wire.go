@@ -17,8 +17,8 @@ const (
 	kindCancel  = 4 // the caller has given up
 	kindProbe   = 5 // the caller still waits
 
-	// In acknowledgements.
-	kindRefusal = 6 // the request will not be served, with the error
+	// These kinds occur in acknowledgements.
+	kindRefusal = 6 // the request will not be served; the data is the error
 	kindUnknown = 7 // the answer to a probe: no reply will come
 
 	kindFarewell = 8 // in a batch: the sender is stopping
@@ -37,9 +37,9 @@ const (
 	frameOverhead = 1 + 8 + 1 + maxServiceBytes + 3*binary.MaxVarintLen32
 )
 
-// batch is the body of a call of the transport, or its acknowledgement.
+// batch is the body of a transport call, or of its acknowledgement.
 type batch struct {
-	addr   string // of the sender, for the replies
+	addr   string // the sender's address, to which replies go
 	frames []frame
 }
 
@@ -53,17 +53,17 @@ func (b batch) find(kind byte) (id uint64, found bool) {
 	return 0, false
 }
 
-// frame says something about one request.
+// frame is one element of a batch: a part of a request or reply, or a control message.
 type frame struct {
 	kind    byte
 	id      uint64 // chosen by the caller
-	service []byte // of a request
-	total   int    // the bytes of all parts
-	offset  int    // of this part
+	service []byte // set only for requests
+	total   int    // length of the whole body
+	offset  int    // position of data in the whole body
 	data    []byte
 }
 
-// whole returns a frame that is the only part.
+// whole returns a frame that carries all of data in one part.
 func whole(kind byte, id uint64, data []byte) frame {
 	return frame{kind: kind, id: id, total: len(data), data: data}
 }
@@ -76,7 +76,7 @@ func (f frame) append(b []byte) []byte {
 	return AppendBytes(binary.AppendUvarint(b, uint64(f.offset)), f.data)
 }
 
-// decodeBatch returns frames that refer to b.
+// decodeBatch decodes a batch. The frames share memory with b.
 func decodeBatch(b []byte) (batch, error) {
 	r := Fields{Rest: b}
 	if v := r.Byte(); v != wireVersion {
@@ -115,12 +115,12 @@ func (a *assembly) add(f *frame) bool {
 	return a.missing == 0
 }
 
-// AppendBytes appends what [Fields.Bytes] reads.
+// AppendBytes appends a length and the bytes of s, for [Fields.Bytes] to read.
 func AppendBytes[T string | []byte](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// Fields reads the fields of a body. Those past its end are zero, and Err then says so.
+// Fields decodes the fields of a body in sequence. Reading past the end returns zero values, and makes Err fail.
 type Fields struct {
 	Rest  []byte
 	short bool
@@ -171,5 +171,5 @@ func (r *Fields) Number() uint64 {
 	return n
 }
 
-// Bytes reads a length, and that many bytes. They stay in the body.
+// Bytes reads a length, and that many bytes. The result shares memory with the body.
 func (r *Fields) Bytes() []byte { return r.take(r.Number()) }

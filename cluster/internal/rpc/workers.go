@@ -1,7 +1,7 @@
 package rpc
 
-// A new goroutine would spend more time growing its stack than serving a small request. So those
-// that have finished wait for more work, until the next tick.
+// A new goroutine would spend more time growing its stack than serving a small request. So finished goroutines wait for
+// more work, until the next tick.
 
 // spawn runs f in a goroutine that Close waits for. The caller holds the lock.
 func (e *Endpoint) spawn(f func()) {
@@ -23,7 +23,7 @@ func (e *Endpoint) spawn(f func()) {
 	})
 }
 
-// dismiss ends the goroutines that wait for work.
+// stopIdleWorkers ends the goroutines that are waiting for work.
 func (e *Endpoint) stopIdleWorkers() {
 	for _, next := range e.idle {
 		close(next)
