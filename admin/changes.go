@@ -33,7 +33,7 @@ func (h *handler) changeMembers(
 	}
 	s := h.node.Status()
 	s.Configuration = c // this member may not know it yet
-	return groupOf(&s, h.node.Health()), nil
+	return membershipOf(&s, h.node.Health()), nil
 }
 
 var changeNames = []string{

@@ -130,7 +130,7 @@ func (q *groupQuery) selects(g *adminjson.ClusterGroup) bool {
 }
 
 func (h *clusterHandler) findGroup(w http.ResponseWriter, r *http.Request) {
-	name, err := only(r.URL.Query()["name"], "name")
+	name, err := singleValue(r.URL.Query()["name"], "name")
 	if err != nil {
 		fail(w, err)
 		return
@@ -149,8 +149,8 @@ func (h *clusterHandler) findGroup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// only returns the value of a parameter that must be given once.
-func only(values []string, parameter string) (string, error) {
+// singleValue returns the value of a parameter that must be given once.
+func singleValue(values []string, parameter string) (string, error) {
 	if len(values) != 1 || values[0] == "" {
 		return "", badRequest(fmt.Errorf("the parameter %s needs one value", parameter))
 	}
@@ -158,7 +158,7 @@ func only(values []string, parameter string) (string, error) {
 }
 
 func (h *clusterHandler) create(ctx context.Context, r *http.Request) (any, error) {
-	name, err := only(r.Form["name"], "name")
+	name, err := singleValue(r.Form["name"], "name")
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (h *clusterHandler) create(ctx context.Context, r *http.Request) (any, erro
 }
 
 func (h *clusterHandler) deleteGroup(ctx context.Context, r *http.Request) (any, error) {
-	name, err := only(r.Form["name"], "name")
+	name, err := singleValue(r.Form["name"], "name")
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func (h *clusterHandler) deleteGroup(ctx context.Context, r *http.Request) (any,
 }
 
 func (h *clusterHandler) stage(ctx context.Context, r *http.Request) (any, error) {
-	name, err := only(r.Form["name"], "name")
+	name, err := singleValue(r.Form["name"], "name")
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (h *clusterHandler) adopt(ctx context.Context, r *http.Request) (any, error
 }
 
 func (h *clusterHandler) namedProcess(r *http.Request) (raft.PeerID, error) {
-	id, err := only(r.Form["id"], "id")
+	id, err := singleValue(r.Form["id"], "id")
 	if err == nil && !h.cluster.Lists(raft.PeerID(id)) {
 		err = noProcess(raft.PeerID(id))
 	}

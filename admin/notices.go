@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// post stores notices about drained processes and deleted groups.
-func (k *keeper) post(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+// postNotices stores notices about drained processes and deleted groups.
+func (k *replicaManager) postNotices(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	var b notice.Board
 	err := json.Unmarshal([]byte(r.Form.Get("notices")), &b)
 	if err := errors.Join(err, b.Validate(), k.checkAddressee(r.Form)); err != nil {
@@ -25,7 +25,7 @@ func (k *keeper) post(ctx context.Context, _ http.ResponseWriter, r *http.Reques
 }
 
 // free calls the application's function, which must not end the process by a panic.
-func (k *keeper) free(g raft.GroupID) (err error) {
+func (k *replicaManager) free(g raft.GroupID) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("admin.Replicas.Deleted has panicked: %v", p)
@@ -38,7 +38,7 @@ func (k *keeper) free(g raft.GroupID) (err error) {
 }
 
 // freeDeleted is free for a replica that the Host has deleted by itself.
-func (k *keeper) freeDeleted(g raft.GroupID) error {
+func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 	unlock, err := k.lock(context.Background(), g)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (k *keeper) freeDeleted(g raft.GroupID) error {
 }
 
 // checkNotices refuses a replica that was planned before a notice, or by somebody who lacks it.
-func (k *keeper) checkNotices(b basis) error {
+func (k *replicaManager) checkNotices(b requestBasis) error {
 	board := k.notices.Board()
 	if board.Deleted(b.group, b.life) {
 		return &refusal{fmt.Errorf("the group %s was deleted", b.group), http.StatusGone}

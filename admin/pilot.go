@@ -36,7 +36,7 @@ func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	for pattern := range h.routes() {
 		switch pattern {
 		case "GET /healthz":
-			starting.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { h.judge(w, nil) })
+			starting.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { h.replyProbe(w, nil) })
 		case "GET /readyz":
 			starting.HandleFunc(pattern, h.unready)
 		case "GET /{$}":

@@ -18,7 +18,7 @@ import (
 
 // placementRoutes adds the routes that package placement uses.
 func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
-	k := &keeper{Replicas: h.replicas, host: h.host, notices: notice.Unwrap(h.host),
+	k := &replicaManager{Replicas: h.replicas, host: h.host, notices: notice.Unwrap(h.host),
 		busy: map[raft.GroupID]chan struct{}{}}
 	if k.Deleted != nil {
 		k.notices.OnDeletion(k.freeDeleted)
@@ -35,12 +35,12 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 	mux.Handle("POST /placement/delete", h.post(&operation{do: k.delete,
 		parameters: []string{"group", "id", "life", "term", "index", "recovery"}}))
 	mux.Handle("POST /placement/notices",
-		h.post(&operation{do: k.post, parameters: []string{"id", "notices"}}))
+		h.post(&operation{do: k.postNotices, parameters: []string{"id", "notices"}}))
 }
 
 // report lists the replicas of this process, or those that are named with only=ID. It wakes
 // no group.
-func (k *keeper) report(w http.ResponseWriter, r *http.Request) {
+func (k *replicaManager) report(w http.ResponseWriter, r *http.Request) {
 	s := k.host.Status()
 	p := balance.Process{ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Zone: k.Zone,
 		Managed: k.Start != nil, Groups: []balance.Group{}, MaxGroups: k.notices.MaxGroups(),
@@ -95,7 +95,7 @@ func viewOf(n *node.Node) balance.Group {
 	return g
 }
 
-func (k *keeper) running(r *http.Request) (*node.Node, error) {
+func (k *replicaManager) running(r *http.Request) (*node.Node, error) {
 	g := raft.GroupID(r.Form.Get("group"))
 	if n, ok := k.host.Group(g); ok {
 		return n, nil
@@ -104,7 +104,7 @@ func (k *keeper) running(r *http.Request) (*node.Node, error) {
 }
 
 // inspect returns this replica's view. A leader has a majority confirm it first.
-func (k *keeper) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (k *replicaManager) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (k *keeper) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Req
 }
 
 // locate tells a replica where the processes of its members are now.
-func (k *keeper) locate(_ context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (k *replicaManager) locate(_ context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (k *keeper) locate(_ context.Context, _ http.ResponseWriter, r *http.Reques
 }
 
 // add begins a move: it adds a learner that is marked as incoming.
-func (k *keeper) add(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (k *replicaManager) add(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {
 		return nil, err

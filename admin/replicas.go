@@ -40,8 +40,8 @@ func WithReplicas(r Replicas) Option {
 	return func(h *handler) { h.replicas = r }
 }
 
-// keeper starts and deletes the replicas of a Host.
-type keeper struct {
+// replicaManager starts and deletes the replicas of a Host.
+type replicaManager struct {
 	Replicas
 	host    *node.Host
 	notices notice.Keeper
@@ -49,8 +49,8 @@ type keeper struct {
 	busy    map[raft.GroupID]chan struct{} // closed when the group's request has ended
 }
 
-// basis is the committed configuration on which a request was decided.
-type basis struct {
+// requestBasis is the committed configuration on which a request was decided.
+type requestBasis struct {
 	group raft.GroupID
 	life  uint64
 	term  raft.Term // of the leader that has confirmed it
@@ -62,16 +62,16 @@ type basis struct {
 var errUnmanaged = forbidden(errors.New("the service does not use admin.WithReplicas"))
 
 // checkAddressee refuses a request for another process, which may have had this address.
-func (k *keeper) checkAddressee(form url.Values) error {
+func (k *replicaManager) checkAddressee(form url.Values) error {
 	if id := raft.PeerID(form.Get("id")); id != k.host.ID() {
 		return fmt.Errorf("the request is for %q, and this is %s", id, k.host.ID())
 	}
 	return nil
 }
 
-func (k *keeper) parseBasis(form url.Values) (basis, error) {
+func (k *replicaManager) parseBasis(form url.Values) (requestBasis, error) {
 	if k.Start == nil {
-		return basis{}, errUnmanaged
+		return requestBasis{}, errUnmanaged
 	}
 	var errs []error
 	number := func(name string, least uint64) uint64 {
@@ -81,16 +81,16 @@ func (k *keeper) parseBasis(form url.Values) (basis, error) {
 		}
 		return n
 	}
-	b := basis{raft.GroupID(form.Get("group")), number("life", 0), raft.Term(number("term", 1)),
+	b := requestBasis{raft.GroupID(form.Get("group")), number("life", 0), raft.Term(number("term", 1)),
 		raft.Index(number("index", 1)), form.Get("recovery")}
 	if err := errors.Join(append(errs, k.checkAddressee(form), b.group.Validate())...); err != nil {
-		return basis{}, badRequest(err)
+		return requestBasis{}, badRequest(err)
 	}
 	return b, nil
 }
 
 // lock keeps start from vouching for a replica that delete has decided on.
-func (k *keeper) lock(ctx context.Context, g raft.GroupID) (unlock func(), err error) {
+func (k *replicaManager) lock(ctx context.Context, g raft.GroupID) (unlock func(), err error) {
 	mine := make(chan struct{})
 	for {
 		k.mu.Lock()
@@ -116,7 +116,7 @@ func (k *keeper) lock(ctx context.Context, g raft.GroupID) (unlock func(), err e
 }
 
 // replica returns the group's replica, which it starts if necessary.
-func (k *keeper) replica(b basis, voters []raft.Peer) (n *node.Node, err error) {
+func (k *replicaManager) replica(b requestBasis, voters []raft.Peer) (n *node.Node, err error) {
 	n, ok := k.host.Group(b.group)
 	if !ok {
 		n, err = k.Start(node.Options{Group: b.group, Peers: voters, Bootstrap: node.BootstrapNever})
@@ -135,7 +135,7 @@ func (k *keeper) replica(b basis, voters []raft.Peer) (n *node.Node, err error) 
 const catchUpTime = time.Second
 
 // start starts a replica, and reports whether it has the configuration of the request.
-func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Reque
 }
 
 // delete deletes a replica that the configuration of the request lacks, unless it knows better.
-func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 
 // checkObsolete returns an error if the replica may have become a member since the basis, or works
 // in a group that has split off.
-func (k *keeper) checkObsolete(ctx context.Context, b basis) error {
+func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) error {
 	n, err := k.replica(b, nil) // only a running replica can say what it knows
 	if errors.Is(err, raft.ErrCorrupt) {
 		return nil // it can't have joined again
@@ -259,7 +259,7 @@ func worksAsMember(ctx context.Context, n *node.Node) bool {
 	return err == nil && follows()
 }
 
-func (k *keeper) stores(g raft.GroupID) bool {
+func (k *replicaManager) stores(g raft.GroupID) bool {
 	if _, ok := k.host.Group(g); ok {
 		return true
 	}

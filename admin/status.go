@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func (h *handler) judge(w http.ResponseWriter, err error) {
+func (h *handler) replyProbe(w http.ResponseWriter, err error) {
 	if err == nil {
 		reply(w, http.StatusOK, adminjson.Probe{OK: true})
 		return
@@ -33,7 +33,7 @@ func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 			err = errors.New(f.String())
 		}
 	}
-	h.judge(w, err)
+	h.replyProbe(w, err)
 }
 
 const (
@@ -44,7 +44,7 @@ const (
 )
 
 func (h *handler) readyz(w http.ResponseWriter, r *http.Request) {
-	h.judge(w, h.isReady(r.Context(), r.URL.Query().Get("witness") == "true"))
+	h.replyProbe(w, h.isReady(r.Context(), r.URL.Query().Get("witness") == "true"))
 }
 
 func (h *handler) serviceReady() error {
@@ -124,7 +124,7 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 
 func (h *handler) members(w http.ResponseWriter, _ *http.Request) {
 	s := h.node.Status()
-	reply(w, http.StatusOK, groupOf(&s, h.node.Health()))
+	reply(w, http.StatusOK, membershipOf(&s, h.node.Health()))
 }
 
 func statusOf(s *node.Status, h node.Health) adminjson.Status {
@@ -135,7 +135,7 @@ func statusOf(s *node.Status, h node.Health) adminjson.Status {
 		Log: adminjson.Log{
 			First: s.First, Last: s.Last, Durable: s.Durable, Committed: s.Commit, Applied: s.Applied,
 		},
-		Snapshot: snapshotOf(&s.Snapshot), Membership: groupOf(s, h),
+		Snapshot: snapshotOf(&s.Snapshot), Membership: membershipOf(s, h),
 		Problems: problemsOf(s.ID, h), Health: healthOf(h),
 	}
 }
@@ -147,7 +147,7 @@ func snapshotOf(m *raft.SnapshotMeta) *adminjson.Snapshot {
 	return &adminjson.Snapshot{Index: m.Last.Index, Time: m.Time, Bytes: m.Bytes}
 }
 
-func groupOf(s *node.Status, h node.Health) adminjson.Membership {
+func membershipOf(s *node.Status, h node.Health) adminjson.Membership {
 	c := &s.Configuration
 	out := adminjson.Membership{
 		Leader: s.Leader.ID, Index: c.Index, Members: []adminjson.Member{},

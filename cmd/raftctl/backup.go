@@ -79,7 +79,7 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if err != nil {
 		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
 	}
-	named, err := c.outward(b)
+	named, err := c.renameToName(b)
 	if err != nil {
 		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
 	}

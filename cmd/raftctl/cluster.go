@@ -79,8 +79,8 @@ func (c *client) needCluster(ctx context.Context) (*clusterClient, error) {
 	}
 }
 
-// below returns a client for paths below an address.
-func (c *client) below(addr string, paths ...string) *client {
+// forPaths returns a client for paths below an address.
+func (c *client) forPaths(addr string, paths ...string) *client {
 	one := c.forGroup("", nil)
 	one.users = map[string]*url.Userinfo{}
 	for _, p := range paths {
@@ -91,7 +91,7 @@ func (c *client) below(addr string, paths ...string) *client {
 
 // directories returns a client for the directory's members at the addresses of a cluster.
 func (c *client) directories() *client {
-	all := c.below("")
+	all := c.forPaths("")
 	for _, addr := range c.addrs {
 		addr, user := addr+"/directory", c.users[addr]
 		all.addrs, all.users[addr] = append(all.addrs, addr), user
@@ -131,7 +131,7 @@ func (c *clusterClient) replicasOf(g adminjson.ClusterGroup) *client {
 			paths = append(paths, "/~"+string(id))
 		}
 	}
-	one := c.below(c.addrs[0], paths...)
+	one := c.forPaths(c.addrs[0], paths...)
 	one.group, one.named = string(g.Group), &namedGroup{c.id, raft.GroupID(g.Name), c.id}
 	return one
 }
@@ -177,8 +177,8 @@ func (c *clusterClient) groups(
 	}
 }
 
-// order sends a change to the directory.
-func (c *clusterClient) order(ctx context.Context, what string, parameters url.Values) error {
+// postChange sends a change to the directory.
+func (c *clusterClient) postChange(ctx context.Context, what string, parameters url.Values) error {
 	_, _, err := call(ctx, c.client,
 		request{path: "/cluster/" + what, parameters: parameters, host: true},
 		func(a adminjson.Done) bool { return a.Done })

@@ -31,16 +31,16 @@ type namedGroup struct {
 	home    string // the cluster that runs it, which is another one after --from
 }
 
-// outward gives the backup of the client's group its name in the cluster, if it has one.
-func (c *client) outward(b *backupfile.Backup) (io.Reader, error) {
+// renameToName gives the backup of the client's group its name in the cluster, if it has one.
+func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	if c.named == nil || string(b.Group) != c.group {
 		return b, nil
 	}
 	return store.RenameExport(b, b.Cluster, c.named.name)
 }
 
-// renaming undoes [client.outward]. It leaves the backup of another group for the member to refuse.
-func (c *client) renaming(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
+// renameToID undoes [client.renameToName]. It leaves the backup of another group for the member to refuse.
+func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
 	if b.Cluster != c.named.cluster || b.Group != c.named.name {
 		return body
 	}
@@ -126,7 +126,7 @@ func (t *tool) downloadCluster(
 		if _, found := slices.BinarySearch(wanted, name); !found {
 			return errExcepted
 		}
-		err := c.download(ctx, groups[name], flags.stale, c.turn(len(wanted)),
+		err := c.download(ctx, groups[name], flags.stale, c.groupDeadline(len(wanted)),
 			io.MultiWriter(w, &m.bytes))
 		if err != nil {
 			return inContext(err)
@@ -191,16 +191,16 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	return err
 }
 
-// turn returns until when one of so many groups may keep the others waiting. A group that hangs in
+// groupDeadline returns until when one of so many groups may keep the others waiting. A group that hangs in
 // its snapshot looks like a large one, so it gets half of the time that is left.
-func (c *client) turn(groups int) time.Time {
+func (c *client) groupDeadline(groups int) time.Time {
 	if groups == 1 {
 		return c.deadline
 	}
 	return time.Now().Add(time.Until(c.deadline) / 2)
 }
 
-var errTurn = errors.New("it has used half of the --timeout that was left; if it is merely " +
+var errGroupDeadline = errors.New("it has used half of the --timeout that was left; if it is merely " +
 	"large, give a longer one")
 
 // downloadTries is how often the backup of a group is begun, because its replicas may be moving.
@@ -219,7 +219,7 @@ func (c *clusterClient) download(
 	defer giveUp(nil)
 	defer time.AfterFunc(time.Until(turn.Add(graceTime)), func() {
 		if written.Load() == 0 && turn.Before(c.deadline) {
-			giveUp(errTurn)
+			giveUp(errGroupDeadline)
 		}
 	}).Stop()
 	name := g.Name

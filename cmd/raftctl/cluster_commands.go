@@ -48,9 +48,9 @@ func (t *tool) clusterCommands() []*cobra.Command {
 		command("undrain ID", "Let a drained process of a cluster take replicas again",
 			cobra.ExactArgs(1), t.undrain),
 		command("pause", "Stop a cluster from repairing and balancing itself", cobra.NoArgs,
-			t.ordering("pause", "No move begins, not even a repair, until raftctl resume")),
+			t.postChangeAction("pause", "No move begins, not even a repair, until raftctl resume")),
 		command("resume", "Let a cluster repair and balance itself again", cobra.NoArgs,
-			t.ordering("resume", "The cluster repairs and balances itself")),
+			t.postChangeAction("resume", "The cluster repairs and balances itself")),
 		yesFlag(adopt, &yes),
 	}
 }
@@ -62,9 +62,9 @@ type changed struct {
 
 func (t *tool) done(text string) error { return t.print(changed{true}, "done. "+text) }
 
-func (t *tool) ordering(what, result string) clusterAction {
+func (t *tool) postChangeAction(what, result string) clusterAction {
 	return func(ctx context.Context, c *clusterClient, _ []string, _ bool) error {
-		if err := c.order(ctx, what, nil); err != nil {
+		if err := c.postChange(ctx, what, nil); err != nil {
 			return err
 		}
 		return t.done(result)
@@ -94,21 +94,21 @@ func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string,
 	if discard {
 		order.Set("discard-events", "true") // a process of release 7 refuses the parameter
 	}
-	if err := c.order(ctx, "delete", order); err != nil {
+	if err := c.postChange(ctx, "delete", order); err != nil {
 		return err
 	}
 	return t.done("The cluster has no group " + args[0])
 }
 
 func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ bool) error {
-	if err := c.order(ctx, "undrain", url.Values{"id": args}); err != nil {
+	if err := c.postChange(ctx, "undrain", url.Values{"id": args}); err != nil {
 		return err
 	}
 	return t.done(args[0] + " takes replicas and leaders again")
 }
 
-// placesItself refuses a command that would work against a cluster.
-func placesItself(context.Context, *clusterClient, []string, bool) error {
+// refuseInCluster refuses a command that would work against a cluster.
+func refuseInCluster(context.Context, *clusterClient, []string, bool) error {
 	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
 		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
 		"raftctl drain empties a process, and with --leaders keeps the leaders off it")
@@ -168,7 +168,7 @@ func (t *tool) drainProcess(
 		order.Set("leaders", "true") // the release 8c3307c8 refuses the parameter
 		goal = "leads no group"
 	}
-	if err := c.order(ctx, "drain", order); err != nil {
+	if err := c.postChange(ctx, "drain", order); err != nil {
 		return err
 	}
 	if err := t.awaitEmpty(ctx, c, id, leaders); err != nil {
@@ -253,7 +253,7 @@ func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string
 	}
 	begun := false
 	for batch := range slices.Chunk(ids, adoptBatch) {
-		if err := c.order(ctx, "adopt", url.Values{"group": batch}); err != nil {
+		if err := c.postChange(ctx, "adopt", url.Values{"group": batch}); err != nil {
 			f := inContext(err)
 			if begun {
 				f.Changed, f.code = "maybe", exitUnknown

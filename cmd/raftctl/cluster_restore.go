@@ -27,11 +27,11 @@ const maxPadding = 10_000
 // clusterRestore is one run of the command restore in a cluster.
 type clusterRestore struct {
 	*clusterClient
-	names    map[raft.GroupID]string           // in the cluster, by those in the backup
-	existing map[string]adminjson.ClusterGroup // by name
-	resumed  map[string]bool                   // the names whose restore is unfinished
-	stages   bool                              // see [adminjson.ClusterGroups]
-	quorum   bool                              // otherwise resumed may lack names
+	names              map[raft.GroupID]string           // in the cluster, by those in the backup
+	existing           map[string]adminjson.ClusterGroup // by name
+	unfinished         map[string]bool                   // the names whose restore is unfinished
+	stages             bool                              // see [adminjson.ClusterGroups]
+	directoryHasQuorum bool                              // otherwise resumed may lack names
 }
 
 func (t *tool) restoreCluster(
@@ -141,11 +141,11 @@ func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 		time.Now().Before(end) && sleep(ctx, confirmPause); {
 		list, err = r.groups(ctx, url.Values{})
 	}
-	r.stages, r.quorum, r.existing = list.Stages, list.Quorum, map[string]adminjson.ClusterGroup{}
-	r.resumed = map[string]bool{}
+	r.stages, r.directoryHasQuorum, r.existing = list.Stages, list.Quorum, map[string]adminjson.ClusterGroup{}
+	r.unfinished = map[string]bool{}
 	for _, g := range list.Groups {
 		if hasProblem(g, adminjson.Restoring) {
-			r.resumed[clusterdir.RealName(g.Name)] = true
+			r.unfinished[clusterdir.RealName(g.Name)] = true
 		} else if serves(g) {
 			r.existing[g.Name] = g
 		}
@@ -167,7 +167,7 @@ func (r *clusterRestore) absent() []string {
 // reserve keeps clients from creating empty groups, also if the command is interrupted.
 func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, clusterdir.MaxStaged) {
-		if err := r.order(ctx, "reserve", url.Values{"name": some}); err != nil {
+		if err := r.postChange(ctx, "reserve", url.Values{"name": some}); err != nil {
 			return err
 		}
 	}
@@ -177,9 +177,9 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 // restoreInTurn restores a group of an archive, and leaves time for the others.
 func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
 	own := r.forGroup("", r.addrs)
-	if own.deadline = r.turn(len(r.names)); own.deadline.Before(r.deadline) {
+	if own.deadline = r.groupDeadline(len(r.names)); own.deadline.Before(r.deadline) {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, own.deadline.Add(graceTime), errTurn)
+		ctx, cancel = context.WithDeadlineCause(ctx, own.deadline.Add(graceTime), errGroupDeadline)
 		defer cancel()
 	}
 	limited := *r
@@ -228,7 +228,7 @@ func (r *clusterRestore) target(
 	}
 	old, exists := r.existing[name]
 	// An unfinished restore may still replace the group, and with it what is restored in place.
-	if exists && r.quorum && !r.resumed[name] && works(old) && last <= old.Applied+maxPadding {
+	if exists && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
 		if g, err = r.lookup(ctx, name); !isAbsent(err) { // it may have moved since
 			return g, false, err
 		}

@@ -42,19 +42,19 @@ recover work on all groups, or on that of --group; export needs --group.`}
 
 // directory is what is known about a data directory.
 type directory struct {
-	Dir       string       `json:"dir"`
-	Cluster   string       `json:"cluster,omitempty"`
-	Group     raft.GroupID `json:"group"`
-	ID        raft.PeerID  `json:"id"`
-	Witness   bool         `json:"witness,omitempty"`
-	Term      raft.Term    `json:"term"`
-	Vote      raft.PeerID  `json:"vote,omitempty"`
-	First     raft.Index   `json:"first"`
-	Last      position     `json:"last"`
-	Members   string       `json:"members"`
-	Snapshots []saved      `json:"snapshots"`
-	Damage    []damage     `json:"damage"`
-	Notes     []string     `json:"notes,omitempty"` // what the member will log when it starts
+	Dir       string         `json:"dir"`
+	Cluster   string         `json:"cluster,omitempty"`
+	Group     raft.GroupID   `json:"group"`
+	ID        raft.PeerID    `json:"id"`
+	Witness   bool           `json:"witness,omitempty"`
+	Term      raft.Term      `json:"term"`
+	Vote      raft.PeerID    `json:"vote,omitempty"`
+	First     raft.Index     `json:"first"`
+	Last      position       `json:"last"`
+	Members   string         `json:"members"`
+	Snapshots []snapshotInfo `json:"snapshots"`
+	Damage    []damage       `json:"damage"`
+	Notes     []string       `json:"notes,omitempty"` // what the member will log when it starts
 
 	report *datadir.Report
 }
@@ -64,8 +64,8 @@ type position struct {
 	Index raft.Index `json:"index"`
 }
 
-// saved is a sound snapshot.
-type saved struct {
+// snapshotInfo is a sound snapshot.
+type snapshotInfo struct {
 	Last  position `json:"last"`
 	Bytes int64    `json:"bytes"`
 	Files int      `json:"files"`
@@ -91,13 +91,13 @@ func inspect(dir string, all bool) (*directory, error) {
 }
 
 func newDirectory(dir string, r *datadir.Report) *directory {
-	d := &directory{Dir: dir, Snapshots: []saved{}, Damage: []damage{}}
+	d := &directory{Dir: dir, Snapshots: []snapshotInfo{}, Damage: []damage{}}
 	d.report, d.Cluster, d.Group, d.ID = r, r.Member.Cluster, r.Member.Group, r.Member.ID
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
 	for _, s := range r.Snapshots {
 		if !d.Witness { // its marks hold no state
-			d.Snapshots = append(d.Snapshots, saved{position(s.Last), s.Bytes, s.Files})
+			d.Snapshots = append(d.Snapshots, snapshotInfo{position(s.Last), s.Bytes, s.Files})
 		}
 	}
 	d.explainDamage(r)

@@ -107,9 +107,9 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	return nil
 }
 
-// excuseStale turns the silent addresses into notes if labels have led to members, and all members
+// ignoreStaleAddrs turns the silent addresses into notes if labels have led to members, and all members
 // have answered. Those addresses are left over from machines that were replaced.
-func (v *view) excuseStale() {
+func (v *view) ignoreStaleAddrs() {
 	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.hosts, func(h *host) bool { return h.found }) {
 		return
 	}

@@ -78,11 +78,13 @@ func (g *hostedGroup) of(id raft.PeerID) *replica {
 }
 
 // split reports whether the group was founded twice, or has leaders that don't know each other.
-func (g *hostedGroup) split() bool { return len(g.own) < len(g.replicas) || len(g.rivals()) > 0 }
+func (g *hostedGroup) split() bool {
+	return len(g.own) < len(g.replicas) || len(g.competingLeaders()) > 0
+}
 
-// rivals reports leaders that don't count another leader as a member, as after the recovery of a
+// competingLeaders reports leaders that don't count another leader as a member, as after the recovery of a
 // group whose majority was not lost.
-func (g *hostedGroup) rivals() (list []finding) {
+func (g *hostedGroup) competingLeaders() (list []finding) {
 	for _, a := range g.own {
 		for _, b := range g.own {
 			if a.leads() && b.leads() && a.host.ID != b.host.ID &&

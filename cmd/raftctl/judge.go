@@ -44,7 +44,7 @@ func (v *view) judge(wanted evidence) {
 		if v.detailed && g.Leader == "" {
 			all.First = []finding{{Kind: health.NoLeader, Text: "nobody leads" + g.whyNoLeader()}}
 		}
-		if all.First = append(all.First, v.misfits(g)...); v.detailed && len(g.status.CatchingUp) > 0 {
+		if all.First = append(all.First, v.mismatchedReplicas(g)...); v.detailed && len(g.status.CatchingUp) > 0 {
 			all.Last = []finding{found("", health.Changing, "catching up before they become voters: %s",
 				join(g.status.CatchingUp, ", "))}
 		}
@@ -56,11 +56,11 @@ func (v *view) judge(wanted evidence) {
 	}
 }
 
-// misfits returns the members whose answers don't fit those of the others. A list of groups has no
+// mismatchedReplicas returns the members whose answers don't fit those of the others. A list of groups has no
 // origins, so there any second leader may be that of another group.
-func (v *view) misfits(g *hostedGroup) (list []finding) {
+func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	if v.detailed {
-		list = g.rivals()
+		list = g.competingLeaders()
 	}
 	for _, r := range g.replicas {
 		switch stranger := !slices.Contains(g.own, r); {

@@ -36,7 +36,7 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 gets its replicas back, one with a new address is found again, and what interrupted moves have left
 is cleaned up. A drained process whose address is named takes replicas again.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
-	return t.placing(c, placesItself,
+	return t.placing(c, refuseInCluster,
 		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
 			if leaders {
 				return c.RebalanceLeaders(ctx)
@@ -75,7 +75,7 @@ func (t *tool) moveReplicaCommand() *cobra.Command {
 		Short: "Move one replica of a group to another Host",
 		Long: `The new replica catches up before it replaces the old one, whose data is deleted
 last.` + placementHelp}
-	return t.placing(c, placesItself,
+	return t.placing(c, refuseInCluster,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			return c.Move(ctx, raft.GroupID(args[0]), raft.PeerID(args[1]), raft.PeerID(args[2]))
 		})
@@ -92,7 +92,7 @@ func (t *tool) replicateCommand() *cobra.Command {
 			}
 			return nil
 		}}
-	return t.placing(c, placesItself,
+	return t.placing(c, refuseInCluster,
 		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
 			return c.Replicate(ctx, voters)
 		})

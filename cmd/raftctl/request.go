@@ -176,7 +176,7 @@ func (c *client) send(
 		maps.Copy(form, q.URL.Query())
 		q.URL.RawQuery, q.ContentLength, q.GetBody = form.Encode(), r.upload.size, nil
 		if c.named != nil {
-			q.Body, q.ContentLength = c.renaming(r.upload.backup.Backup, q.Body), -1
+			q.Body, q.ContentLength = c.renameToID(r.upload.backup.Backup, q.Body), -1
 		}
 		q.Header.Set("Content-Type", "application/octet-stream")
 		q.Header.Set("Expect", "100-continue") // a member may refuse before anything is sent

@@ -75,7 +75,7 @@ func (c *client) look(ctx context.Context) (*view, error) {
 		return v, c.unanswered(silent)
 	}
 	v.merge()
-	v.excuseStale()
+	v.ignoreStaleAddrs()
 	return v, nil
 }
 

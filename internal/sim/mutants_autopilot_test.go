@@ -43,7 +43,7 @@ var autopilotScripted = []mutant{
 	{"the autopilot takes the silent for dead", "internal/operate/policy/plan.go", [][2]string{
 		{"m.SilentFor >= p.DeadAfter", "m.SilentFor > 0"}}},
 	{"a voter that is gone keeps its vote", "internal/operate/policy/plan.go", [][2]string{
-		{"pl.replace, pl.relieve,", "pl.replace,"}}},
+		{"pl.replace, pl.replaceUnfit,", "pl.replace,"}}},
 	{"the autopilot ignores zones", "internal/operate/policy/plan.go", [][2]string{
 		{"other.Zone == m.Zone", "true"}}},
 	{"the autopilot gives a full voter's vote to a witness",

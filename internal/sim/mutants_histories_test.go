@@ -135,7 +135,7 @@ var historyMutants = []mutant{
 	{"a move takes a vote away and gives none", "placement/steps.go", [][2]string{
 		{"if !source.Learner {", "if false {"}}},
 	{"a move puts more voters into one zone", "internal/operate/balance/model.go", [][2]string{
-		{"case c.neighbors(g, to, from) > c.neighbors(g, from, from):", "case false:"}}},
+		{"case c.votersInZone(g, to, from) > c.votersInZone(g, from, from):", "case false:"}}},
 	{"a run that has skipped groups is done", "placement/run.go", [][2]string{
 		{"if len(skipped) > 0 {", "if false {"}}},
 	{"a drain is not stored", "internal/operate/notice/board.go", [][2]string{
@@ -158,7 +158,7 @@ var historyMutants = []mutant{
 	{"the autopilot does not say why it waits", "internal/operate/policy/plan.go", [][2]string{
 		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
 	{"the autopilot stores no new address", "internal/operate/policy/plan.go", [][2]string{
-		{"pl.prune, pl.follow,", "pl.prune,"}}},
+		{"pl.prune, pl.updateAddresses,", "pl.prune,"}}},
 	{"each founder founds a group of its own", "cluster/reconcile.go", [][2]string{
 		{"node.BootstrapIfEmpty, g.First", "node.BootstrapIfEmpty, g.First; " +
 			"o.Peers = []raft.Peer{{ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr()}}"}}},

@@ -12,23 +12,23 @@ type address struct {
 	addr string
 }
 
-// findUnheard finds the addresses at which leaders miss a member, and none hears it. That a process
+// findStaleAddresses finds the addresses at which leaders miss a member, and none hears it. That a process
 // advertises another address proves nothing by itself: the listed one may be a name, or a proxy.
-func (p *planner) findUnheard() {
-	p.unheard = map[address]bool{}
-	for _, g := range filter(p.groups, (*group).certain) {
+func (p *planner) findStaleAddresses() {
+	p.staleAddresses = map[address]bool{}
+	for _, g := range filter(p.groups, (*group).membersKnown) {
 		for _, m := range g.Members {
-			if m.ID == g.Leader || !p.advertisesAnother(m) || slices.Contains(g.Unconfirmed, m.ID) {
+			if m.ID == g.Leader || !p.advertisesOtherAddr(m) || slices.Contains(g.Unconfirmed, m.ID) {
 				continue
 			}
 			at := address{m.ID, m.Addr}
-			sofar, seen := p.unheard[at]
-			p.unheard[at] = g.Down(m.ID) && (sofar || !seen)
+			sofar, seen := p.staleAddresses[at]
+			p.staleAddresses[at] = g.Down(m.ID) && (sofar || !seen)
 		}
 	}
 }
 
-func (p *planner) advertisesAnother(m Member) bool {
+func (p *planner) advertisesOtherAddr(m Member) bool {
 	own := p.Cluster[m.ID]
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
@@ -38,7 +38,7 @@ func (p *planner) advertisesAnother(m Member) bool {
 func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	for _, m := range g.Members {
 		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
-			!p.advertisesAnother(m) {
+			!p.advertisesOtherAddr(m) {
 			return m.ID
 		}
 	}
@@ -50,7 +50,7 @@ func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		view := g.views[m.ID]
 		left := view != nil && len(view.Members) > 0 && g.Down(m.ID) || slices.Contains(g.Moved, m.ID)
-		if left && p.advertisesAnother(m) || p.unheard[address{m.ID, m.Addr}] {
+		if left && p.advertisesOtherAddr(m) || p.staleAddresses[address{m.ID, m.Addr}] {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -59,13 +59,13 @@ func (p *planner) moved(g *group) (ids []raft.PeerID) {
 
 // readdress plans to store the new addresses of members, before anything else.
 func (p *planner) readdress(g *group) {
-	if !g.certain() {
+	if !g.membersKnown() {
 		return
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
 		// The step would fail, and so keep the later ones from replacing that predecessor.
-		if !p.inCluster || p.predecessor(g.views[g.firstLeader], id) == "" {
+		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}
 	}
@@ -74,8 +74,8 @@ func (p *planner) readdress(g *group) {
 
 // locate plans to tell a group without a leader where its members are, if some may have moved.
 func (p *planner) locate(g *group) {
-	if g.firstLeader == "" && !g.forked && !p.abandoned(g) &&
-		slices.ContainsFunc(g.Voters(), p.advertisesAnother) {
+	if g.originalLeader == "" && !g.forked && !p.majorityLacksReplica(g) &&
+		slices.ContainsFunc(g.Voters(), p.advertisesOtherAddr) {
 		g.add(StepLocate, "", "")
 		g.skipped = nil
 	}

@@ -36,17 +36,17 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 		if err := c.CheckDeletion(id, life, c.TakesDeletions); err != nil {
 			return Plan{}, err
 		}
-		p.first = append(p.first, Step{Kind: StepDeleteGroup, Group: id, Life: life})
+		p.initialSteps = append(p.initialSteps, Step{Kind: StepDeleteGroup, Group: id, Life: life})
 	}
 	for _, holder := range holders {
 		if !c[holder].Managed {
 			g.skipped = fmt.Errorf("%s does not use admin.WithReplicas, so its replica may stay", holder)
 			continue
 		}
-		p.first = append(p.first, Step{Kind: StepPurge, Group: id, From: holder, Life: lives[0]})
+		p.initialSteps = append(p.initialSteps, Step{Kind: StepPurge, Group: id, From: holder, Life: lives[0]})
 	}
 	if g != nil {
-		p.lead(g, "")
+		p.setLeader(g, "")
 		for _, m := range filter(g.Members, func(m Member) bool { return !m.Incoming() }) {
 			p.replicas[m.ID]--
 		}
@@ -171,15 +171,15 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 
 // purge plans to delete the replicas of deleted groups: on one process, or on all.
 func (p *planner) purge(only raft.PeerID) {
-	p.first = append(p.first, filter(p.deleted, func(s Step) bool {
+	p.initialSteps = append(p.initialSteps, filter(p.deleted, func(s Step) bool {
 		return p.Cluster[s.From].Managed && (only == "" || s.From == only)
 	})...)
 }
 
-// abandoned reports whether too few voters have a replica for a majority, although their processes
+// majorityLacksReplica reports whether too few voters have a replica for a majority, although their processes
 // answer. Somebody may have called Host.Remove for them, or they have lost their disks. Only an
 // operator can tell, and what is left may be the last copy.
-func (p *planner) abandoned(g *group) bool {
+func (p *planner) majorityLacksReplica(g *group) bool {
 	lost := p.missing(g)
 	voters := g.Voters()
 	left := filter(voters, func(m Member) bool { return !slices.Contains(lost, m.ID) })

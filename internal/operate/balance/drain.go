@@ -12,20 +12,20 @@ import (
 func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	p := c.newPlanner()
 	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
-		p.first = []Step{{Kind: StepDrain, From: id}}
+		p.initialSteps = []Step{{Kind: StepDrain, From: id}}
 		if state == notice.Retired {
-			p.first[0].Kind = StepRetire
+			p.initialSteps[0].Kind = StepRetire
 		}
 	}
-	groups := p.admit(filter(p.groups, func(g *group) bool {
-		return g.Has(id) || !g.certain() && slices.Contains(g.holders, id)
+	groups := p.changeable(filter(p.groups, func(g *group) bool {
+		return g.Has(id) || !g.membersKnown() && slices.Contains(g.holders, id)
 	}), id)
 	groups = filter(groups, func(g *group) bool { return p.evict(g, id) })
 	for _, g := range p.groups {
-		p.tidy(g, id)
+		p.planCleanup(g, id)
 	}
 	p.purge(id)
-	p.spreadLeaders(filter(groups, func(g *group) bool { return g.firstLeader == id }), id)
+	p.spreadLeaders(filter(groups, func(g *group) bool { return g.originalLeader == id }), id)
 	plan := p.plan()
 	if len(plan.Steps) > 0 && len(plan.Skipped) == 0 {
 		plan.Steps = append(plan.Steps, Step{Kind: StepConfirm, From: id})
@@ -38,7 +38,7 @@ func (p *planner) resume(id raft.PeerID) {
 	if was := p.Cluster[id]; was != nil && was.State == notice.Drained {
 		active := *was
 		active.State, p.Cluster[id] = notice.Active, &active
-		p.first = append(p.first, Step{Kind: StepResume, To: id})
+		p.initialSteps = append(p.initialSteps, Step{Kind: StepResume, To: id})
 	}
 }
 
@@ -46,7 +46,7 @@ func (p *planner) resume(id raft.PeerID) {
 func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	p := c.newPlanner()
 	p.purge(id)
-	for _, s := range p.first {
+	for _, s := range p.initialSteps {
 		ids = append(ids, s.Group)
 	}
 	for _, g := range p.groups {

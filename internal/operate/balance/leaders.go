@@ -21,7 +21,7 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 		}
 	}
 	open := filter(ids, func(id raft.PeerID) bool {
-		return !p.Cluster[id].closed() && !slices.Contains(p.noLeaders, id)
+		return !p.Cluster[id].drainedOrRetired() && !slices.Contains(p.noLeaders, id)
 	})
 	if len(open) > 0 {
 		return open
@@ -29,8 +29,8 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	return ids
 }
 
-// yields reports whether the leader is among noLeaders, and another voter would be better.
-func (p *planner) yields(g *group) bool {
+// shouldTransfer reports whether the leader is among noLeaders, and another voter would be better.
+func (p *planner) shouldTransfer(g *group) bool {
 	if !slices.Contains(p.noLeaders, g.Leader) {
 		return false
 	}
@@ -38,7 +38,7 @@ func (p *planner) yields(g *group) bool {
 	return len(ids) > 0 && !slices.Contains(ids, g.Leader)
 }
 
-func (p *planner) lead(g *group, id raft.PeerID) {
+func (p *planner) setLeader(g *group, id raft.PeerID) {
 	p.leaders[g.Leader]--
 	p.leaders[id]++
 	g.Leader = id
@@ -47,10 +47,10 @@ func (p *planner) lead(g *group, id raft.PeerID) {
 // spreadLeaders makes the numbers of leaders as even as the replicas allow, with none on except. It
 // plans at most one transfer for each group.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
-	h := handovers{planner: p, except: except, offers: map[pair][]*group{}}
+	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
 		switch ids := p.electable(g, except); {
-		case g.Leader != "" && g.Leader != except && !p.yields(g):
+		case g.Leader != "" && g.Leader != except && !p.shouldTransfer(g):
 			h.assign(g, g.Leader)
 		case len(ids) > 0:
 			h.assign(g, slices.MinFunc(ids, func(a, b raft.PeerID) int {
@@ -63,29 +63,29 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	for h.shiftOne() {
 	}
 	for _, g := range groups {
-		if g.Leader != "" && (g.Leader != g.firstLeader || g.displaced) {
-			g.add(StepTransfer, g.firstLeader, g.Leader)
+		if g.Leader != "" && (g.Leader != g.originalLeader || g.displaced) {
+			g.add(StepTransfer, g.originalLeader, g.Leader)
 		}
 	}
 }
 
-// handovers is the graph of possible transfers. A busy process may share no group with an idle one,
+// transferGraph is the graph of possible transfers. A busy process may share no group with an idle one,
 // so leadership is shifted along paths, as in a matching.
-type handovers struct {
+type transferGraph struct {
 	*planner
 	except raft.PeerID
 	offers map[pair][]*group // groups that from leads, or once did, and to could lead
 }
 
-func (h *handovers) assign(g *group, leader raft.PeerID) {
-	h.lead(g, leader)
+func (h *transferGraph) assign(g *group, leader raft.PeerID) {
+	h.setLeader(g, leader)
 	for _, to := range h.electable(g, h.except) {
 		h.offers[pair{leader, to}] = append(h.offers[pair{leader, to}], g)
 	}
 }
 
 // offer returns a group that can be handed over, or nil.
-func (h *handovers) offer(at pair) *group {
+func (h *transferGraph) offer(at pair) *group {
 	for list := h.offers[at]; len(list) > 0; list = h.offers[at] {
 		if g := list[len(list)-1]; g.Leader == at.from {
 			return g
@@ -96,7 +96,7 @@ func (h *handovers) offer(at pair) *group {
 }
 
 // shiftOne takes one leadership from the busiest process that can reach one with at least two less.
-func (h *handovers) shiftOne() bool {
+func (h *transferGraph) shiftOne() bool {
 	order := h.ascending(h.leaders)
 	// The searches share their marks: what a busier process has reached in vain helps no other.
 	via := map[raft.PeerID]raft.PeerID{}

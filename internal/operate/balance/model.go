@@ -39,8 +39,10 @@ type Process struct {
 	Version *uint32 `json:"-"`
 }
 
-// closed reports whether an operator has said that the process takes no replicas.
-func (p *Process) closed() bool { return p.State == notice.Drained || p.State == notice.Retired }
+// drainedOrRetired reports whether an operator has said that the process takes no replicas.
+func (p *Process) drainedOrRetired() bool {
+	return p.State == notice.Drained || p.State == notice.Retired
+}
 
 // Group is a group as one replica sees it. Only the leader's view decides anything.
 type Group struct {
@@ -225,8 +227,8 @@ func (c Cluster) KeepsNotices() bool {
 	return false
 }
 
-// neighbors counts the voters, apart from leaving, that are in the zone of a process.
-func (c Cluster) neighbors(g *Group, of, leaving raft.PeerID) (n int) {
+// votersInZone counts the voters, apart from leaving, that are in the zone of a process.
+func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	if c[of] == nil || c[of].Zone == "" {
 		return 0
 	}
@@ -275,7 +277,7 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	case c[from] != nil && c[from].Zone == c[to].Zone:
 	case c.guessesZone(g, to, from):
 		return errNoZone
-	case c.neighbors(g, to, from) > c.neighbors(g, from, from):
+	case c.votersInZone(g, to, from) > c.votersInZone(g, from, from):
 		return errZone
 	}
 	return nil

@@ -69,7 +69,7 @@ type Plan struct {
 // voters over the zones, and evens out the numbers of replicas.
 func (c Cluster) Rebalance(replicas bool) Plan {
 	p := c.newPlanner()
-	groups := p.admit(p.groups, "")
+	groups := p.changeable(p.groups, "")
 	if replicas {
 		for _, id := range p.ids {
 			p.resume(id)
@@ -79,7 +79,7 @@ func (c Cluster) Rebalance(replicas bool) Plan {
 		for _, g := range p.groups {
 			p.locate(g)
 			p.readdress(g)
-			p.tidy(g, "")
+			p.planCleanup(g, "")
 		}
 		p.purge("")
 	}
@@ -90,7 +90,7 @@ func (c Cluster) Rebalance(replicas bool) Plan {
 // DrainLeaders takes all leaders off a process.
 func (c Cluster) DrainLeaders(id raft.PeerID) Plan {
 	p := c.newPlanner()
-	p.spreadLeaders(p.admit(filter(p.groups, func(g *group) bool { return g.Leader == id }), id), id)
+	p.spreadLeaders(p.changeable(filter(p.groups, func(g *group) bool { return g.Leader == id }), id), id)
 	return p.plan()
 }
 
@@ -98,7 +98,7 @@ func (c Cluster) DrainLeaders(id raft.PeerID) Plan {
 func (c Cluster) Replicate(voters int) Plan {
 	p := c.newPlanner()
 	short := func(g *group) bool { return len(g.Voters()) < voters }
-	for _, g := range p.admit(filter(p.groups, short), "") {
+	for _, g := range p.changeable(filter(p.groups, short), "") {
 		p.grow(g, voters)
 	}
 	return p.plan()
@@ -122,7 +122,7 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 		return Plan{}, ErrNoGroup
 	}
 	groups := []*group{g}
-	if len(p.admit(groups, from)) == 0 {
+	if len(p.changeable(groups, from)) == 0 {
 		return Plan{}, g.skipped
 	}
 	if moved := !g.Has(from) && g.Has(to); !moved {
@@ -133,7 +133,7 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 		p.move(g, from, to)
 		g.steps[len(g.steps)-1].AnyTo = false
 	}
-	p.tidy(g, from)
+	p.planCleanup(g, from)
 	if g.Leader == "" {
 		p.spreadLeaders(groups, from)
 	}
@@ -143,18 +143,18 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 // group is a group as it will be after the steps that are planned so far.
 type group struct {
 	Group
-	led         bool // the view is the leader's
-	views       views
-	forked      bool // see views.split
-	firstLeader raft.PeerID
-	displaced   bool          // the first leader's replica moves, so any voter may succeed it
-	holders     []raft.PeerID // the processes that have a replica, members or not
-	steps       []Step
-	skipped     error
+	led            bool // the view is the leader's
+	views          views
+	forked         bool // see views.split
+	originalLeader raft.PeerID
+	displaced      bool          // the first leader's replica moves, so any voter may succeed it
+	holders        []raft.PeerID // the processes that have a replica, members or not
+	steps          []Step
+	skipped        error
 }
 
-// certain reports whether it is known who the members are.
-func (g *group) certain() bool { return g.led && !g.Changing && !g.forked }
+// membersKnown reports whether it is known who the members are.
+func (g *group) membersKnown() bool { return g.led && !g.Changing && !g.forked }
 
 func (g *group) add(kind string, from, to raft.PeerID) {
 	g.steps = append(g.steps, Step{Kind: kind, Group: g.ID, From: from, To: to})
@@ -167,8 +167,8 @@ type planner struct {
 	replicas, leaders map[raft.PeerID]int
 	stored            map[raft.PeerID]int // at the most, while the plan runs
 	loads             []Load
-	first             []Step // before those of the groups
-	unheard           map[address]bool
+	initialSteps      []Step // before those of the groups
+	staleAddresses    map[address]bool
 	deleted           []Step // purges of the replicas that have missed the deletion of their group
 	inCluster         bool   // for a cluster, whose operators have other commands than those of Hosts
 
@@ -201,7 +201,7 @@ func (c Cluster) newPlanner() *planner {
 	}
 	slices.SortFunc(p.groups, func(a, b *group) int { return cmp.Compare(a.ID, b.ID) })
 	for _, g := range p.groups {
-		g.Members, g.firstLeader = slices.Clone(g.Members), g.Leader
+		g.Members, g.originalLeader = slices.Clone(g.Members), g.Leader
 		g.forked = g.views.split()
 		p.leaders[g.Leader]++
 		for _, m := range g.Members {
@@ -213,7 +213,7 @@ func (c Cluster) newPlanner() *planner {
 	for _, id := range slices.Sorted(maps.Keys(p.replicas)) {
 		p.loads = append(p.loads, Load{ID: id, Replicas: p.replicas[id], Leaders: p.leaders[id]})
 	}
-	p.findUnheard()
+	p.findStaleAddresses()
 	return p
 }
 
@@ -224,9 +224,9 @@ var errForked = errors.New("its replicas belong to different groups of the same 
 var ErrWitness = errors.New("it has a witness, and placement moves only full members: " +
 	"replace the witness with one, or change this group's members by hand")
 
-// admit returns the groups that may be changed, and notes why the others may not. The executor
+// changeable returns the groups that may be changed, and notes why the others may not. The executor
 // waits for those that merely have to settle.
-func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
+func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
 		moved := filter(p.moved(g), func(id raft.PeerID) bool { return id != leaving && g.Down(id) })
@@ -237,7 +237,7 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 			g.skipped = ErrWitness
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
-		case !g.led && !p.inCluster && p.abandoned(g):
+		case !g.led && !p.inCluster && p.majorityLacksReplica(g):
 			g.skipped = fmt.Errorf("it has no leader, and most of its voters have no replica. If it was "+
 				"meant to be deleted, run raftctl delete-group %s; otherwise it has lost its majority", g.ID)
 		case !g.led && g.failure() != nil:
@@ -257,9 +257,9 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 	})
 }
 
-// tidy plans what interrupted moves and lost disks have left to do: on one process, or on all.
-func (p *planner) tidy(g *group, only raft.PeerID) {
-	if !g.certain() {
+// planCleanup plans what interrupted moves and lost disks have left to do: on one process, or on all.
+func (p *planner) planCleanup(g *group, only raft.PeerID) {
+	if !g.membersKnown() {
 		return
 	}
 	if id := g.Incoming(); id != "" && (only == "" || id == only) {
@@ -281,7 +281,7 @@ func (p *planner) tidy(g *group, only raft.PeerID) {
 		}
 	}
 	for _, id := range p.missing(g) {
-		if only == "" && p.Cluster[id].Managed && !p.Cluster[id].closed() {
+		if only == "" && p.Cluster[id].Managed && !p.Cluster[id].drainedOrRetired() {
 			g.add(StepStart, "", id)
 			g.skipped = nil
 		}
@@ -299,7 +299,7 @@ func (p *planner) missing(g *group) (ids []raft.PeerID) {
 }
 
 func (p *planner) plan() Plan {
-	plan := Plan{Steps: p.first, Loads: p.loads}
+	plan := Plan{Steps: p.initialSteps, Loads: p.loads}
 	for _, g := range p.groups {
 		plan.Steps = append(plan.Steps, g.steps...)
 		if g.skipped != nil {

@@ -43,13 +43,13 @@ func (c Cluster) Repair(goal Goal) Plan {
 	var whole []*group
 	even, weakened := goal.Even, map[*group]int{}
 	for _, g := range p.groups {
-		from := p.leaver(g, goal)
-		refill := g.certain() && len(p.missing(g)) > 0
+		from := p.nextToRemove(g, goal)
+		refill := g.membersKnown() && len(p.missing(g)) > 0
 		if refill || from != "" && g.unusable(from) {
 			weakened[g] = 1
 		}
 		switch {
-		case len(p.admit([]*group{g}, from)) == 0:
+		case len(p.changeable([]*group{g}, from)) == 0:
 		case from != "":
 			p.replace(g, from, goal.Unusable[Voter{g.ID, from}])
 		case len(g.Voters()) < goal.Voters[g.ID]:
@@ -64,12 +64,12 @@ func (c Cluster) Repair(goal Goal) Plan {
 		p.spreadZones(whole)
 		p.spreadReplicas(whole)
 	} else {
-		whole = filter(whole, p.yields)
+		whole = filter(whole, p.shouldTransfer)
 	}
 	p.spreadLeaders(whole, "")
 	for _, g := range p.groups {
 		p.readdress(g)
-		p.tidy(g, "")
+		p.planCleanup(g, "")
 	}
 	slices.SortStableFunc(p.groups, func(a, b *group) int { return weakened[b] - weakened[a] })
 	plan := p.plan()
@@ -90,14 +90,14 @@ func (p *planner) followDrains(goal Goal) {
 // find a process that has moved, so no leader would miss it at the old one.
 func (p *planner) trustAddresses() {
 	for _, g := range p.groups {
-		for _, m := range filter(g.Members, p.advertisesAnother) {
-			p.unheard[address{m.ID, m.Addr}] = true
+		for _, m := range filter(g.Members, p.advertisesOtherAddr) {
+			p.staleAddresses[address{m.ID, m.Addr}] = true
 		}
 	}
 }
 
-// leaver returns the member that should leave a group next, if any. One that is down goes first.
-func (p *planner) leaver(g *group, goal Goal) (next raft.PeerID) {
+// nextToRemove returns the member that should leave a group next, if any. One that is down goes first.
+func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	for _, m := range g.Members {
 		_, closed := goal.States[m.ID]
 		switch {
@@ -127,7 +127,7 @@ func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 		p.move(g, from, to)
 		return
 	case removable(from) && overdue && g.views[from] != nil && g.views[from].Broken(from) &&
-		own.Managed && !own.closed():
+		own.Managed && !own.drainedOrRetired():
 		to, g.skipped = from, nil
 	default:
 		return
@@ -173,7 +173,7 @@ func (g *group) failure() error {
 
 // Settled returns the leader's view of each group whose members are certain.
 func (c Cluster) Settled() (groups []Group) {
-	for _, g := range filter(c.newPlanner().groups, (*group).certain) {
+	for _, g := range filter(c.newPlanner().groups, (*group).membersKnown) {
 		groups = append(groups, g.Group)
 	}
 	return groups

@@ -21,7 +21,7 @@ func (p *planner) move(g *group, from, to raft.PeerID) {
 	p.replicas[from]--
 	if g.Leader == from {
 		g.displaced = true
-		p.lead(g, "")
+		p.setLeader(g, "")
 	}
 }
 
@@ -98,7 +98,7 @@ func (c Cluster) best(
 		if to == g.Incoming() {
 			load = -1
 		}
-		return []int{c.neighbors(g, to, from), load}
+		return []int{c.votersInZone(g, to, from), load}
 	}
 	return slices.MinFunc(targets, func(a, b raft.PeerID) int {
 		return slices.Compare(cost(a), cost(b))
@@ -133,7 +133,7 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
-	leaves := c[from] == nil || c[from].closed()
+	leaves := c[from] == nil || c[from].drainedOrRetired()
 	return c.best(g, from, filter(slices.Sorted(maps.Keys(c)), func(to raft.PeerID) bool {
 		return !slices.Contains(except, to) && c.check(g, from, to) == nil &&
 			(leaves || replicas[from] > replicas[to] || c.spreads(g, from, to))
@@ -142,7 +142,7 @@ func (c Cluster) Substitute(
 
 // spreads reports whether a move takes a voter to a zone with fewer of them.
 func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {
-	return c.neighbors(g, to, from) < c.neighbors(g, from, from)
+	return c.votersInZone(g, to, from) < c.votersInZone(g, from, from)
 }
 
 // spreadZones moves voters out of the zones that have the most of their group. Each move lowers the
@@ -155,7 +155,7 @@ func (p *planner) spreadZones(groups []*group) {
 }
 
 func (p *planner) spreadOne(g *group) bool {
-	crowding := func(m Member) int { return p.neighbors(&g.Group, m.ID, m.ID) }
+	crowding := func(m Member) int { return p.votersInZone(&g.Group, m.ID, m.ID) }
 	sources := filter(g.Voters(), func(m Member) bool {
 		return crowding(m) > 0 && p.Cluster[m.ID].Managed
 	})

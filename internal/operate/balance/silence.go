@@ -20,14 +20,14 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	}
 	p := c.newPlanner()
 	for _, g := range p.groups {
-		if !g.current() {
+		if !g.configurationIsLatest() {
 			return fmt.Errorf("too few voters of %s answer to tell whether %s is one of them: start them",
 				g.ID, id)
 		}
 	}
 	if silent >= p.fewestVoters() {
 		return fmt.Errorf("%s may be a member of a group that only silent processes have: %s", id,
-			silence(silent))
+			silentAddressesAdvice(silent))
 	}
 	return nil
 }
@@ -36,21 +36,21 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 // of them may be silent.
 func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	p := c.newPlanner()
-	if g := p.find(id); g != nil && g.current() || 2*silent <= p.fewestVoters() {
+	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {
 		return nil
 	}
 	return fmt.Errorf("silent processes may be a majority of %s, and go on with it: %s", id,
-		silence(silent))
+		silentAddressesAdvice(silent))
 }
 
-func silence(addresses int) string {
+func silentAddressesAdvice(addresses int) string {
 	return fmt.Sprintf("%d of the addresses don't answer. Start those processes, or leave out the "+
 		"ones that are gone for good", addresses)
 }
 
-// current reports whether no later configuration can be committed than the one that was seen. It
+// configurationIsLatest reports whether no later configuration can be committed than the one that was seen. It
 // would be on a majority of that one's voters.
-func (g *group) current() bool {
+func (g *group) configurationIsLatest() bool {
 	voters := g.Voters()
 	answered := filter(voters, func(m Member) bool {
 		return g.views[m.ID] != nil && len(g.views[m.ID].Members) > 0

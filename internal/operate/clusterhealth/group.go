@@ -136,10 +136,10 @@ func (g *Group) doubts() (list []adminjson.Finding) {
 		switch {
 		case f.Kind != "":
 		case differs >= 0:
-			f = found(id, health.Unconfirmed, "has leader %s in term %d, unlike %s: ask again",
+			f = newFinding(id, health.Unconfirmed, "has leader %s in term %d, unlike %s: ask again",
 				g.Replicas[differs].Leader, g.Replicas[differs].Term, g.Best.On)
 		case slices.Contains(g.Best.Unconfirmed, id):
-			f = found(id, health.Unconfirmed, "the leader has not seen it work yet: ask again")
+			f = newFinding(id, health.Unconfirmed, "the leader has not seen it work yet: ask again")
 		default:
 			continue
 		}

@@ -15,12 +15,12 @@ import (
 // randomGroup is led by n1. Its other members may be absent, or follow another leader.
 func randomGroup(random *rand.Rand) *Group {
 	g := &Group{Members: []raft.PeerID{"n1", "n2", "n3"}}
-	g.Absent = func(id raft.PeerID) adminjson.Finding { return found(id, KindMissing, "is missing") }
+	g.Absent = func(id raft.PeerID) adminjson.Finding { return newFinding(id, KindMissing, "is missing") }
 	for _, id := range g.Members {
 		row := &adminjson.GroupRow{State: health.OK, Leader: "n1", Term: 2}
 		for range random.IntN(6) / 4 * 2 {
 			kind := []string{health.Silent, health.Behind}[random.IntN(2)]
-			row.Problems = append(row.Problems, found(g.Members[random.IntN(3)], kind, "says %s", id))
+			row.Problems = append(row.Problems, newFinding(g.Members[random.IntN(3)], kind, "says %s", id))
 		}
 		row.Problems = slices.Compact(row.Problems)
 		switch chance := random.IntN(8); {

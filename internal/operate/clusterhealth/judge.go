@@ -72,18 +72,18 @@ type View struct {
 	unlisted map[raft.GroupID]adminjson.GroupRow
 }
 
-// judging is a view in the making.
-type judging struct {
+// viewBuilder is a view in the making.
+type viewBuilder struct {
 	*facts
 	View
-	status    RepairStatus
-	processes map[raft.PeerID]*adminjson.ClusterProcess
-	takers    int             // how many processes take replicas
-	zones     map[string]bool // theirs
+	status          RepairStatus
+	processes       map[raft.PeerID]*adminjson.ClusterProcess
+	activeProcesses int             // how many processes take replicas
+	zones           map[string]bool // theirs
 }
 
 func judge(f *facts) *View {
-	j := &judging{facts: f, zones: map[string]bool{},
+	j := &viewBuilder{facts: f, zones: map[string]bool{},
 		processes: map[raft.PeerID]*adminjson.ClusterProcess{}}
 	j.unlisted = map[raft.GroupID]adminjson.GroupRow{}
 	j.Cluster = adminjson.Cluster{ID: f.id, Cluster: f.cluster, Time: f.time,
@@ -107,21 +107,21 @@ func judge(f *facts) *View {
 	return new(j.View) // without the reports
 }
 
-func (j *judging) problem(id raft.PeerID, kind, format string, args ...any) {
+func (j *viewBuilder) problem(id raft.PeerID, kind, format string, args ...any) {
 	j.Health.Problems = append(j.Health.Problems,
-		adminjson.HostFinding{Finding: found(id, kind, format, args...)})
+		adminjson.HostFinding{Finding: newFinding(id, kind, format, args...)})
 }
 
-func (j *judging) warn(id raft.PeerID, kind, format string, args ...any) {
+func (j *viewBuilder) warn(id raft.PeerID, kind, format string, args ...any) {
 	j.Health.Warnings = append(j.Health.Warnings,
-		adminjson.HostFinding{Finding: found(id, kind, format, args...)})
+		adminjson.HostFinding{Finding: newFinding(id, kind, format, args...)})
 }
 
-func found(id raft.PeerID, kind, format string, args ...any) adminjson.Finding {
+func newFinding(id raft.PeerID, kind, format string, args ...any) adminjson.Finding {
 	return adminjson.Finding{Member: id, Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-func (j *judging) listProcesses() {
+func (j *viewBuilder) listProcesses() {
 	j.Processes = slices.SortedFunc(slices.Values(j.intent.Processes),
 		func(a, b adminjson.ClusterProcess) int {
 			return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.ID, b.ID))
@@ -139,7 +139,7 @@ func (j *judging) listProcesses() {
 			p.State = adminjson.Up
 		}
 		if j.processes[p.ID] = p; !p.Drained {
-			j.takers++
+			j.activeProcesses++
 			j.zones[zoneOf(p)] = true
 		}
 	}
@@ -148,7 +148,7 @@ func (j *judging) listProcesses() {
 // zoneOf gives a process without a zone one of its own.
 func zoneOf(p *adminjson.ClusterProcess) string { return cmp.Or(p.Zone, "\x00"+string(p.ID)) }
 
-func (j *judging) judgeDirectory() {
+func (j *viewBuilder) judgeDirectory() {
 	var replicas []Replica
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Directory != nil {
@@ -183,7 +183,7 @@ func (j *judging) judgeDirectory() {
 }
 
 // judgeProcesses counts a process that is gone as a problem for as long as anything depends on it.
-func (j *judging) judgeProcesses() {
+func (j *viewBuilder) judgeProcesses() {
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
 			j.warn(p.ID, kindSettings, "has Replicas (--voters) %d, and %s has %d: give all processes "+
@@ -209,7 +209,7 @@ func (j *judging) judgeProcesses() {
 	}
 }
 
-func (j *judging) judgeRepair() {
+func (j *viewBuilder) judgeRepair() {
 	j.Repair = j.status.Repair
 	j.Repair.Paused, j.Repair.Moves = j.intent.Paused, append([]adminjson.Move{}, j.Repair.Moves...)
 	for i, m := range j.Repair.Moves {
@@ -233,7 +233,7 @@ func (j *judging) judgeRepair() {
 }
 
 // nameOf returns the name of the group with an id. It returns any other text as it is.
-func (j *judging) nameOf(id string) string {
+func (j *viewBuilder) nameOf(id string) string {
 	for _, g := range j.Groups {
 		if string(g.Group) == id {
 			return g.Name
@@ -243,7 +243,7 @@ func (j *judging) nameOf(id string) string {
 }
 
 // sumUpGroups adds one finding for all groups that share it.
-func (j *judging) sumUpGroups() {
+func (j *viewBuilder) sumUpGroups() {
 	var problems, warnings health.Tally
 	for _, g := range j.Groups {
 		j.Health.Groups[g.State]++

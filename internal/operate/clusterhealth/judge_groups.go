@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func (j *judging) judgeGroups() {
+func (j *viewBuilder) judgeGroups() {
 	stored := map[raft.GroupID][]Replica{}
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil {
@@ -38,7 +38,7 @@ func (j *judging) judgeGroups() {
 
 // judgeRestores advises to repeat a restore only if that loses nothing. The directory may have gone
 // back in time, and the staged group may have served since.
-func (j *judging) judgeRestores() {
+func (j *viewBuilder) judgeRestores() {
 	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
 	for _, r := range j.reports {
 		for _, id := range r.Empty {
@@ -75,7 +75,7 @@ func (j *judging) judgeRestores() {
 	}
 }
 
-func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
+func (j *viewBuilder) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
 	if g.State == adminjson.Deleting {
 		return
 	}
@@ -85,7 +85,7 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
 		} else {
 			j.processes[leader.On].Leaders++
 			j.Health.Spare = min(j.Health.Spare, *leader.Spare)
-			j.judgePlaces(g)
+			j.judgePlacement(g)
 		}
 	}
 	// During a move the group knows of a member before the directory does.
@@ -102,7 +102,7 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
 	}
 }
 
-func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica) {
+func (j *viewBuilder) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica) {
 	leader := j.judgeReplicas(&g, replicas)
 	stranger := func(r Replica) bool { return r.Life != "" && r.Life != leader.Life }
 	if leader != nil && !slices.ContainsFunc(replicas, stranger) {
@@ -112,13 +112,13 @@ func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica) {
 		g.Replicas = append(g.Replicas, r.On)
 	}
 	g.State, g.Problems = adminjson.Unlisted, nil
-	g.Warnings = []adminjson.Finding{found("", adminjson.Unlisted, "is not in the directory, so it "+
+	g.Warnings = []adminjson.Finding{newFinding("", adminjson.Unlisted, "is not in the directory, so it "+
 		"is neither served nor repaired nor backed up: if that lasts, see raftctl adopt")}
 	j.Groups = append(j.Groups, g)
 }
 
 // judgeReplicas fills in a group from what its replicas say. It returns the leader, or nil.
-func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (leader *Replica) {
+func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (leader *Replica) {
 	best := Replica{GroupRow: &adminjson.GroupRow{}}
 	if len(replicas) > 0 {
 		best = slices.MinFunc(replicas,
@@ -147,7 +147,7 @@ func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (
 		}
 	}
 	if all.Best = relevant(best); !best.leads() {
-		all.Last = append(all.Last, found("", health.NoLeader, "no process that answers leads it: "+
+		all.Last = append(all.Last, newFinding("", health.NoLeader, "no process that answers leads it: "+
 			"if that lasts, see that a majority of its voters runs"))
 	}
 	if g.State, g.Problems, g.Warnings = all.Judge(); !best.leads() {
@@ -170,22 +170,22 @@ func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (
 	return &best
 }
 
-func (j *judging) absent(id raft.PeerID) adminjson.Finding {
+func (j *viewBuilder) absent(id raft.PeerID) adminjson.Finding {
 	if j.reports[id] == nil {
-		return found(id, health.Silent, "does not answer")
+		return newFinding(id, health.Silent, "does not answer")
 	}
-	return found(id, KindMissing, "is a member, but does not have the group at present")
+	return newFinding(id, KindMissing, "is a member, but does not have the group at present")
 }
 
-// judgePlaces finds what a group can't know: that it should have more voters, or other zones.
-func (j *judging) judgePlaces(g *adminjson.ClusterGroup) {
-	if want := j.intent.Replicas; len(g.Voters) < min(want, j.takers) {
+// judgePlacement finds what a group can't know: that it should have more voters, or other zones.
+func (j *viewBuilder) judgePlacement(g *adminjson.ClusterGroup) {
+	if want := j.intent.Replicas; len(g.Voters) < min(want, j.activeProcesses) {
 		g.State = health.Worse(g.State, health.Degraded)
 		g.Problems = append(g.Problems,
-			found("", kindFewVoters, "has %d of %d voters", len(g.Voters), want))
+			newFinding("", kindFewVoters, "has %d of %d voters", len(g.Voters), want))
 	} else if len(g.Voters) < want {
 		g.Warnings = append(g.Warnings,
-			found("", kindFewVoters, "has %d of %d voters: start more processes", len(g.Voters), want))
+			newFinding("", kindFewVoters, "has %d of %d voters: start more processes", len(g.Voters), want))
 	}
 	if len(j.zones) < 3 || len(g.Voters) < 3 { // then no placement survives the loss of any zone
 		return
@@ -195,7 +195,7 @@ func (j *judging) judgePlaces(g *adminjson.ClusterGroup) {
 		if p := j.processes[id]; p != nil && p.Zone != "" {
 			if inZone[p.Zone]++; inZone[p.Zone] == len(g.Voters)/2+1 {
 				g.Warnings = append(g.Warnings,
-					found("", kindOneZone, "has a majority of its voters in the zone %q", p.Zone))
+					newFinding("", kindOneZone, "has a majority of its voters in the zone %q", p.Zone))
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // withLearner judges a group that n1 leads, given what its learner n2 says.
 func withLearner(own adminjson.GroupRow) adminjson.ClusterGroup {
 	own.Group = "g"
-	own.Problems = []adminjson.Finding{found("n2", health.NoLeader, "knows no leader")}
+	own.Problems = []adminjson.Finding{newFinding("n2", health.NoLeader, "knows no leader")}
 	leader := adminjson.GroupRow{Group: "g", State: health.OK, Leader: "n1", Term: 1, Spare: new(0),
 		Voters: []raft.PeerID{"n1"}, Learners: []raft.PeerID{"n2"}}
 	return judge(&facts{id: "n1", quorum: true,

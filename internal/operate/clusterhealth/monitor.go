@@ -35,13 +35,13 @@ type Monitor struct {
 	server *relay.Server
 	admin  atomic.Pointer[http.Handler] // nil until it is mounted
 
-	turn chan struct{} // held while the processes are asked
-	last *View
+	gathering chan struct{} // held while the processes are asked
+	last      *View
 }
 
 // New returns the Monitor of a process.
 func New(c Cluster, log *slog.Logger) *Monitor {
-	o := &Monitor{Cluster: c, turn: make(chan struct{}, 1)}
+	o := &Monitor{Cluster: c, gathering: make(chan struct{}, 1)}
 	o.server = relay.NewServer(http.HandlerFunc(o.serve), log)
 	return o
 }
@@ -85,8 +85,8 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 // share the next view, so many of them cost the cluster no more than one. Don't change the result.
 func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	select {
-	case o.turn <- struct{}{}:
-		defer func() { <-o.turn }()
+	case o.gathering <- struct{}{}:
+		defer func() { <-o.gathering }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -149,7 +149,7 @@ func (o *Monitor) ask(ctx context.Context, id raft.PeerID) (*report, error) {
 	if id == o.Host().ID() {
 		return o.report(), nil
 	}
-	var answer collected
+	var answer bodyRecorder
 	err := o.Relay(ctx, id, relay.Request{Method: http.MethodGet, URL: reportPath}, &answer)
 	if err != nil {
 		return nil, err
@@ -161,17 +161,17 @@ func (o *Monitor) ask(ctx context.Context, id raft.PeerID) (*report, error) {
 	return r, nil
 }
 
-// collected is a ResponseWriter that keeps only the body.
-type collected struct{ body bytes.Buffer }
+// bodyRecorder is a ResponseWriter that keeps only the body.
+type bodyRecorder struct{ body bytes.Buffer }
 
 // Header implements http.ResponseWriter.
-func (*collected) Header() http.Header { return http.Header{} }
+func (*bodyRecorder) Header() http.Header { return http.Header{} }
 
 // WriteHeader implements http.ResponseWriter.
-func (*collected) WriteHeader(int) {}
+func (*bodyRecorder) WriteHeader(int) {}
 
 // Write implements http.ResponseWriter.
-func (c *collected) Write(p []byte) (int, error) {
+func (c *bodyRecorder) Write(p []byte) (int, error) {
 	if c.body.Len()+len(p) > maxReportBytes {
 		return 0, errors.New("its report is too large")
 	}

@@ -22,14 +22,14 @@ func (s *State) enlist(r *Replica, ch *Changes) error {
 		return ErrDrained
 	}
 	if g.Phase == Ready && !slices.Contains(g.Joining, r.On) {
-		g.Joining = append(s.known(g.Joining), r.On)
+		g.Joining = append(s.knownProcesses(g.Joining), r.On)
 		s.change(g, ch)
 	}
 	return nil
 }
 
-// known returns a new list of those processes that the directory has, each once.
-func (s *State) known(ids []raft.PeerID) (list []raft.PeerID) {
+// knownProcesses returns a new list of those processes that the directory has, each once.
+func (s *State) knownProcesses(ids []raft.PeerID) (list []raft.PeerID) {
 	for _, id := range ids {
 		if _, ok := s.processes[id]; ok && !slices.Contains(list, id) {
 			list = append(list, id)
@@ -39,19 +39,19 @@ func (s *State) known(ids []raft.PeerID) (list []raft.PeerID) {
 }
 
 func (s *State) deleteByCount(g Group, ch *Changes) {
-	g.Phase, g.Replicas, g.Joining = Deleting, s.known(slices.Concat(g.Replicas, g.Joining)), nil
-	s.settle(g, ch)
+	g.Phase, g.Replicas, g.Joining = Deleting, s.knownProcesses(slices.Concat(g.Replicas, g.Joining)), nil
+	s.endIfNoMajority(g, ch)
 }
 
 func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
 	if at := slices.Index(g.Replicas, by); at >= 0 && g.Counted() {
 		g.Replicas = slices.Delete(slices.Clone(g.Replicas), at, at+1)
-		s.settle(g, ch)
+		s.endIfNoMajority(g, ch)
 	}
 }
 
-// settle frees the name once the replicas are too few for a majority.
-func (s *State) settle(g Group, ch *Changes) {
+// endIfNoMajority frees the name once the replicas are too few for a majority.
+func (s *State) endIfNoMajority(g Group, ch *Changes) {
 	if len(g.Replicas) > g.Voters/2 {
 		s.change(g, ch)
 	} else {

@@ -25,9 +25,9 @@ const (
 	// RoundsPerTimeout is how many pauses between rounds make an election timeout.
 	RoundsPerTimeout = 2
 
-	announceEvery = RoundsPerTimeout     // a leader greets the seeds
-	patience      = 4 * RoundsPerTimeout // before a founding, for an existing group to speak up
-	memory        = 6 * RoundsPerTimeout // a caller is forgotten; above the longest round
+	announceEvery       = RoundsPerTimeout     // a leader greets the seeds
+	bootstrapWaitRounds = 4 * RoundsPerTimeout // before a founding, for an existing group to speak up
+	callerExpiryRounds  = 6 * RoundsPerTimeout // a caller is forgotten; above the longest round
 )
 
 // maxCallers bounds what an agent remembers. Those that don't fit call again.
@@ -63,22 +63,22 @@ type Agent struct {
 	record Record // always what is on disk
 	member *Member
 
-	round   int
-	seeds   []string // of this round
-	callers []caller
-	named   []string // whom to call in the next round, besides the seeds
-	attempt attempt
-	ordered bool
-	waiting string
-	keptOut bool // says the leader that has answered last
+	round      int
+	seeds      []string // of this round
+	callers    []caller
+	extraAddrs []string // whom to call in the next round, besides the seeds
+	attempt    attempt
+	ordered    bool
+	waiting    string
+	keptOut    bool // says the leader that has answered last
 	// added has the directories that this leader has added, and that may not know it yet.
 	added map[uint64]raft.Index
 
-	missed     string // the leader's address; see handover.go
-	missedFrom int    // a round
+	missedLeader string // the leader's address; see handover.go
+	missedFrom   int    // a round
 
-	leaving bool
-	leavers map[raft.PeerID]int // members that have asked to be removed, and in which round
+	leaving       bool
+	leaveRequests map[raft.PeerID]int // members that have asked to be removed, and in which round
 }
 
 // caller is a machine that has sent its card lately. Replies make no callers: the transport proves
@@ -92,7 +92,7 @@ type caller struct {
 // New returns an agent with the record that was saved last, or the zero one.
 func New(o Options, r Record) (*Agent, error) {
 	a := &Agent{o: o, rand: rand.New(rand.NewPCG(o.Random, 0)), record: r}
-	a.attempt.wait = patience
+	a.attempt.wait = bootstrapWaitRounds
 	if r.ID == "" {
 		return a, a.save(Record{ID: o.Self.ID, Dir: a.rand.Uint64() | 1})
 	}
@@ -133,7 +133,7 @@ func (a *Agent) Waiting() string {
 		return "this member was removed, and does not rejoin by itself: stop it, add it again, or " +
 			"start it with an empty directory"
 	case a.member == nil:
-	case a.identified().Copy:
+	case a.recordWithIdentity().Copy:
 		return "this directory is a copy: the original has answered at the member's address. Stop this " +
 			"machine, or start it with another id and an empty directory"
 	case a.member.Configuration.Index == 0:
@@ -149,19 +149,19 @@ func (a *Agent) Observe(m Member) error {
 	a.member = &m
 	// A member that runs without the agent's word had a log before it had an agent.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
-	if r := a.identified(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
+	if r := a.recordWithIdentity(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
 		r.Copy != a.record.Copy {
 		err = cmp.Or(err, a.save(r))
 	}
 	if i := a.ownListing(); i > a.record.Joined {
-		err = cmp.Or(err, a.remember(nil, i))
+		err = cmp.Or(err, a.saveMembership(nil, i))
 	}
 	return err
 }
 
-// identified returns the record with the identity that the member's log has. A member forgets at
+// recordWithIdentity returns the record with the identity that the member's log has. A member forgets at
 // a restart what is committed, so the record keeps whether the life is.
-func (a *Agent) identified() Record {
+func (a *Agent) recordWithIdentity() Record {
 	r := a.record
 	if m := a.member; m != nil {
 		r.Origin, r.Copy = cmp.Or(m.Configuration.Origin, r.Origin), r.Copy && !a.listed(a.o.Self)
@@ -193,7 +193,7 @@ func (a *Agent) learn(told *Record) error {
 }
 
 func (a *Agent) card() Card {
-	c := Card{Record: a.identified(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
+	c := Card{Record: a.recordWithIdentity(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
 	c.Witness = a.o.Self.Priority == raft.Witness
 	if c.Ordered = a.ordered && !c.settled(); a.o.Manual && !c.Ordered {
 		c.Expect, c.Awaits = 0, a.o.Expect
@@ -230,22 +230,22 @@ func (a *Agent) listed(p raft.Peer) bool {
 // Begin begins a round, and returns what to send where. The host sets the card's To.
 func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.round++
-	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > memory })
-	maps.DeleteFunc(a.leavers, func(_ raft.PeerID, round int) bool { return a.round-round > memory })
+	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
+	maps.DeleteFunc(a.leaveRequests, func(_ raft.PeerID, round int) bool { return a.round-round > callerExpiryRounds })
 	a.seeds = seeds
-	to := a.audience()
-	a.named = nil
+	to := a.recipients()
+	a.extraAddrs = nil
 	c := a.card()
 	c.Ballot, c.Proposal = a.attempt.ballot, a.attempt.proposal
 	slices.Sort(to)
 	return c, slices.Compact(to)
 }
 
-// audience returns whom to greet. A leader greets the seeds that it does not hear: they may be
+// recipients returns whom to greet. A leader greets the seeds that it does not hear: they may be
 // empty, and about to found a group. A member without a leader may have been removed, and asks
 // everybody it knows of.
-func (a *Agent) audience() []string {
-	m, to := a.member, slices.Concat(a.seeds, a.named)
+func (a *Agent) recipients() []string {
+	m, to := a.member, slices.Concat(a.seeds, a.extraAddrs)
 	switch {
 	case m == nil:
 	case a.Idle() && m.NeedsLeader:
@@ -290,20 +290,20 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 	slices.SortStableFunc(addrs, func(x, y string) int { return rank(x) - rank(y) })
 	for _, addr := range addrs {
 		if c := replies[addr]; !a.record.otherGroup(&c.Record) {
-			err = errors.Join(err, a.hear(&c), a.noteOriginal(addr, &c))
+			err = errors.Join(err, a.processReply(&c), a.noteOriginal(addr, &c))
 		}
 	}
 	if a.noteMissed(replies); err != nil || a.record.settled() {
-		a.attempt = attempt{wait: patience}
+		a.attempt = attempt{wait: bootstrapWaitRounds}
 		return false, err
 	}
 	return a.advance(replies)
 }
 
-func (a *Agent) hear(c *Card) error {
-	a.name(c.Leader)
+func (a *Agent) processReply(c *Card) error {
+	a.callNextRound(c.Leader)
 	for _, addr := range c.Call {
-		a.name(addr)
+		a.callNextRound(addr)
 	}
 	if c.Leader == c.Addr || c.StaysOut {
 		a.keptOut = c.StaysOut
@@ -311,12 +311,12 @@ func (a *Agent) hear(c *Card) error {
 	if err := a.learn(&c.Record); err != nil || !a.record.Exists {
 		return err
 	}
-	return a.remember(a.departuresOf(c), c.Lists)
+	return a.saveMembership(a.departuresOf(c), c.Lists)
 }
 
-func (a *Agent) name(addr string) {
-	if addr != "" && len(a.named) < maxCallers && !slices.Contains(a.named, addr) {
-		a.named = append(a.named, addr)
+func (a *Agent) callNextRound(addr string) {
+	if addr != "" && len(a.extraAddrs) < maxCallers && !slices.Contains(a.extraAddrs, addr) {
+		a.extraAddrs = append(a.extraAddrs, addr)
 	}
 }
 
@@ -341,8 +341,8 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 			own.Addr, c.ID)
 	}
 	if c.settled() && a.isSeedOf(&c) {
-		a.name(c.Addr)
-		a.attempt = attempt{wait: patience}
+		a.callNextRound(c.Addr)
+		a.attempt = attempt{wait: bootstrapWaitRounds}
 	}
 	c.Joined = max(c.Joined, a.added[c.Dir])
 	at := slices.IndexFunc(a.callers, func(k caller) bool { return k.ID == c.ID })
@@ -354,7 +354,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
-		_ = a.remember(a.departuresOf(&c), 0) // a full disk must not keep the reply back
+		_ = a.saveMembership(a.departuresOf(&c), 0) // a full disk must not keep the reply back
 	}
 	reply := a.card()
 	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)

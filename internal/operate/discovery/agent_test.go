@@ -102,7 +102,7 @@ func TestSeedsAreBelievedFirst(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, a.record.Origin)
-	require.Equal(t, []string{"l:1"}, a.named)
+	require.Equal(t, []string{"l:1"}, a.extraAddrs)
 }
 
 // stored is a record as it is on disks. Never edit it.

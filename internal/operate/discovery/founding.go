@@ -55,7 +55,7 @@ func (a *Agent) quorum() int {
 // advance is the proposer's part. It reports whether the attempt has entered its next phase.
 func (a *Agent) advance(replies map[string]Card) (bool, error) {
 	if a.awaitsOrder() && a.o.Expect > 0 {
-		a.attempt = attempt{wait: patience}
+		a.attempt = attempt{wait: bootstrapWaitRounds}
 		a.waiting = "no seed knows of a group, and this machine may not found one by itself: check its " +
 			"volume, or run raftctl bootstrap once if the group is new"
 		return false, nil
@@ -74,7 +74,7 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 	case t.ballot.N == 0:
 		return a.prepare(votes)
 	case lost || len(founders) < a.o.Expect:
-		*t = attempt{wait: a.rand.IntN(patience)} // so that rivals fall out of step
+		*t = attempt{wait: a.rand.IntN(bootstrapWaitRounds)} // so that rivals fall out of step
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]

@@ -26,8 +26,8 @@ func (a *Agent) noteMissed(replies map[string]Card) {
 			}
 		}
 	}
-	if leader != a.missed {
-		a.missed, a.missedFrom = leader, a.round
+	if leader != a.missedLeader {
+		a.missedLeader, a.missedFrom = leader, a.round
 	}
 }
 
@@ -35,5 +35,5 @@ func (a *Agent) misses() string {
 	if a.round-a.missedFrom < missedRounds {
 		return ""
 	}
-	return a.missed
+	return a.missedLeader
 }

@@ -23,7 +23,7 @@ func (a *Agent) Leave() { a.leaving = true }
 
 // Leaves reports whether a member has lately asked to be removed.
 func (a *Agent) Leaves(id raft.PeerID) bool {
-	_, asked := a.leavers[id]
+	_, asked := a.leaveRequests[id]
 	return asked || id == a.o.Self.ID && a.leaving
 }
 
@@ -32,11 +32,11 @@ func (a *Agent) noteLeaving(c *Card) {
 	switch {
 	case !a.listed(c.Peer()):
 	case !c.Leaving:
-		delete(a.leavers, c.ID)
-	case a.leavers == nil:
-		a.leavers = map[raft.PeerID]int{c.ID: a.round}
+		delete(a.leaveRequests, c.ID)
+	case a.leaveRequests == nil:
+		a.leaveRequests = map[raft.PeerID]int{c.ID: a.round}
 	default:
-		a.leavers[c.ID] = a.round
+		a.leaveRequests[c.ID] = a.round
 	}
 }
 
@@ -55,11 +55,11 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	for _, p := range dead {
 		list = append(list, Departure{p.ID, index})
 	}
-	return a.remember(list, 0)
+	return a.saveMembership(list, 0)
 }
 
-// remember adds to the record departures, and a configuration that lists this machine.
-func (a *Agent) remember(dead []Departure, joined raft.Index) error {
+// saveMembership adds to the record departures, and a configuration that lists this machine.
+func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	r := a.record
 	r.Joined, r.Dead = max(r.Joined, joined), nil
 	all := slices.Concat(a.record.Dead, dead)

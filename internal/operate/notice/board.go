@@ -118,7 +118,7 @@ func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 // except that nothing ends a retirement.
 func (b Board) Merge(other Board) Board {
 	return Board{
-		Processes: merge(b.Processes, other.Processes, byID, weigh, MaxProcesses),
+		Processes: merge(b.Processes, other.Processes, byID, byPrecedence, MaxProcesses),
 		Deletions: merge(b.Deletions, other.Deletions, byLife, bySeq, MaxDeletions),
 	}
 }
@@ -161,8 +161,8 @@ func byLife(a, b Deletion) int {
 
 func bySeq(a, b Deletion) int { return cmp.Compare(a.Seq, b.Seq) }
 
-// weigh sorts the notice that counts more last.
-func weigh(a, b Process) int {
+// byPrecedence sorts the notice that counts more last.
+func byPrecedence(a, b Process) int {
 	strictness := slices.Index(states, a.State) - slices.Index(states, b.State)
 	if strictness != 0 && (a.State == Retired || b.State == Retired) {
 		return strictness

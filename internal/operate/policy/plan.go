@@ -88,7 +88,7 @@ func (p Policy) Plan(g *Group) Step {
 		return !m.Voter && !m.Ineligible && !m.Leaving && pl.stable(m)
 	})
 	for _, rule := range []func() []Step{
-		pl.replace, pl.relieve, pl.grow, pl.prune, pl.follow, pl.admit, pl.retreat, pl.shrink,
+		pl.replace, pl.replaceUnfit, pl.grow, pl.prune, pl.updateAddresses, pl.admit, pl.demoteUnfit, pl.shrink,
 		pl.swap,
 	} {
 		safe := filter(rule(), func(s Step) bool {
@@ -111,37 +111,37 @@ func (p *planner) unfit(m Member) bool {
 	return m.AilingFor > 0 && m.AilingFor >= p.UnfitAfter && m.ID != p.Leader
 }
 
-// calm reports whether changes that can wait may be made.
-func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
+// allVotersStable reports whether changes that can wait may be made.
+func (p *planner) allVotersStable() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
 
 // replace gives the vote of a dead or leaving member to a learner, in one change.
 func (p *planner) replace() (steps []Step) {
 	for _, out := range filter(p.voters, p.gone) {
-		for _, in := range p.heirs(out) {
-			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: absence(out)})
+		for _, in := range p.replacementsFor(out) {
+			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: describeGone(out)})
 		}
 	}
 	return steps
 }
 
-// relieve gives the vote of an unfit member to a learner. The member keeps its place and its data,
+// replaceUnfit gives the vote of an unfit member to a learner. The member keeps its place and its data,
 // so this need not wait until it counts as dead.
-func (p *planner) relieve() (steps []Step) {
+func (p *planner) replaceUnfit() (steps []Step) {
 	for _, out := range filter(p.voters, p.unfit) {
-		for _, in := range p.heirs(out) {
-			steps = append(steps, Step{Promote: peers(in), Demote: peers(out), Why: ailment(out)})
+		for _, in := range p.replacementsFor(out) {
+			steps = append(steps, Step{Promote: peers(in), Demote: peers(out), Why: describeUnfit(out)})
 		}
 	}
 	return steps
 }
 
-// retreat demotes unfit voters that no learner can relieve, if that makes the quorum smaller.
-func (p *planner) retreat() []Step {
+// demoteUnfit demotes unfit voters that no learner can relieve, if that makes the quorum smaller.
+func (p *planner) demoteUnfit() []Step {
 	unfit, need := filter(p.voters, p.unfit), 1+len(p.voters)%2
 	if len(unfit) < need || len(p.voters)-need < fewestVoters {
 		return nil
 	}
-	s := Step{Why: ailment(unfit[0]) + ", and fewer voters need a smaller quorum"}
+	s := Step{Why: describeUnfit(unfit[0]) + ", and fewer voters need a smaller quorum"}
 	for _, out := range unfit[:need] {
 		s.Demote = append(s.Demote, out.Peer)
 	}
@@ -154,7 +154,7 @@ func (p *planner) grow() []Step {
 	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
 		return nil
 	}
-	best := Step{Why: p.census()}
+	best := Step{Why: p.describeVoterCount()}
 	for range need {
 		var steps []Step
 		for _, in := range p.candidates {
@@ -171,9 +171,9 @@ func (p *planner) grow() []Step {
 	return []Step{best}
 }
 
-// follow stores the addresses at which members have been found. It takes all in one change, because
+// updateAddresses stores the addresses at which members have been found. It takes all in one change, because
 // they may have each other's. An address that another member still has in the log must wait.
-func (p *planner) follow() []Step {
+func (p *planner) updateAddresses() []Step {
 	movers := filter(p.Members, func(m Member) bool {
 		return m.FoundAt != "" && m.FoundAt != m.Addr && m.SilentFor == 0
 	})
@@ -210,7 +210,7 @@ func (p *planner) admit() (steps []Step) {
 			if t := tenant[0]; t.ID != a.ID && p.dead(t) {
 				steps = append(steps, p.evict(t, a)...)
 			}
-		case len(namesake) == 0 && !p.keepsOut(a):
+		case len(namesake) == 0 && !p.delaysWitness(a):
 			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
 		}
 	}
@@ -221,7 +221,7 @@ func (p *planner) admit() (steps []Step) {
 func (p *planner) prune() (steps []Step) {
 	for _, m := range filter(p.Members, p.gone) {
 		if !m.Voter || len(p.voters) > fewestVoters {
-			steps = append(steps, Step{Remove: peers(m), Why: absence(m)})
+			steps = append(steps, Step{Remove: peers(m), Why: describeGone(m)})
 		}
 	}
 	return steps
@@ -229,13 +229,13 @@ func (p *planner) prune() (steps []Step) {
 
 // shrink demotes a voter if there are too many, or an even number.
 func (p *planner) shrink() (steps []Step) {
-	n, why := len(p.voters), p.census()
+	n, why := len(p.voters), p.describeVoterCount()
 	if n%2 == 0 && n > fewestVoters {
 		why = fmt.Sprintf("%d voters tolerate as many failures as %d", n-1, n)
 	} else if n <= p.Voters {
 		return nil
 	}
-	if !p.calm() {
+	if !p.allVotersStable() {
 		return nil
 	}
 	for _, out := range p.voters {
@@ -246,12 +246,12 @@ func (p *planner) shrink() (steps []Step) {
 
 // swap moves a vote to a better place. Each swap lowers the cost, so they come to an end.
 func (p *planner) swap() (steps []Step) {
-	if !p.calm() {
+	if !p.allVotersStable() {
 		return nil
 	}
 	now := costOf(p.voters)
 	for _, out := range p.voters {
-		for _, in := range p.heirs(out) {
+		for _, in := range p.replacementsFor(out) {
 			s := Step{Promote: peers(in), Demote: peers(out)}
 			switch next := costOf(p.after(s)); {
 			case next.compare(now) >= 0:
@@ -310,9 +310,9 @@ func (p *planner) waiting() string {
 	}
 	switch n := len(p.voters); {
 	case n < p.Voters:
-		return fmt.Sprintf("%s; the next promotion needs %d stable learners", p.census(), 1+n%2)
-	case n > p.Voters && p.calm():
-		return p.census() + ", but fewer would tolerate fewer failures: demote them yourself"
+		return fmt.Sprintf("%s; the next promotion needs %d stable learners", p.describeVoterCount(), 1+n%2)
+	case n > p.Voters && p.allVotersStable():
+		return p.describeVoterCount() + ", but fewer would tolerate fewer failures: demote them yourself"
 	}
 	for _, m := range p.Members {
 		if m.SilentFor > 0 && p.DeadAfter > 0 {
@@ -322,20 +322,22 @@ func (p *planner) waiting() string {
 	return ""
 }
 
-func (p *planner) census() string {
+func (p *planner) describeVoterCount() string {
 	return fmt.Sprintf("the group has %d voters and should have %d", len(p.voters), p.Voters)
 }
 
-func silence(m Member) string { return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor) }
+func describeSilence(m Member) string {
+	return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor)
+}
 
-func absence(m Member) string {
+func describeGone(m Member) string {
 	if m.Leaving {
 		return fmt.Sprintf("%s is leaving", m.ID)
 	}
-	return silence(m)
+	return describeSilence(m)
 }
 
-func ailment(m Member) string {
+func describeUnfit(m Member) string {
 	return fmt.Sprintf("%s has been %s for %v", m.ID, condition(m), cmp.Or(m.SilentFor, m.AilingFor))
 }
 

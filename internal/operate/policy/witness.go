@@ -13,8 +13,8 @@ import (
 
 func isWitness(m Member) bool { return m.Priority == raft.Witness }
 
-// heirs returns the candidates that may take the vote of a member.
-func (p *planner) heirs(out Member) []Member {
+// replacementsFor returns the candidates that may take the vote of a member.
+func (p *planner) replacementsFor(out Member) []Member {
 	follows := func(m Member) bool {
 		return isWitness(m) && !m.Voter && !m.Ineligible && !m.Leaving && m.SilentFor == 0
 	}
@@ -38,7 +38,7 @@ func (p *planner) possible(s Step) bool {
 // voter, the applicant takes its place in the same change.
 func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	s := Step{
-		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", silence(dead), a.ID),
+		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", describeSilence(dead), a.ID),
 	}
 	if a.Priority == raft.Witness && dead.Voter && !isWitness(dead) {
 		return nil
@@ -49,16 +49,16 @@ func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	return []Step{s}
 }
 
-// keepsOut reports whether an applicant would be the first witness while a member is silent. The
+// delaysWitness reports whether an applicant would be the first witness while a member is silent. The
 // leader must know that no member runs an earlier release.
-func (p *planner) keepsOut(a raft.Peer) bool {
+func (p *planner) delaysWitness(a raft.Peer) bool {
 	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })
 }
 
 // witnessWaits says why no witness votes although one runs; empty: there is nothing to say.
 func (p *planner) witnessWaits() string {
-	if list := filter(p.Applicants, p.keepsOut); len(list) > 0 {
+	if list := filter(p.Applicants, p.delaysWitness); len(list) > 0 {
 		return fmt.Sprintf("the witness %s is added when all members answer: start or remove the "+
 			"silent ones", list[0].ID)
 	}

@@ -48,7 +48,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	defer cancel()
 	id := rand.Uint64()
 	ended := make(chan struct{}) // closed if the server has forgotten the request by itself
-	go call.keep(ctx, to, id, ended)
+	go call.keepAlive(ctx, to, id, ended)
 
 	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length}
 	var piece []byte
@@ -108,9 +108,9 @@ func (call Call) exchange(
 	return decode(answer)
 }
 
-// keep tells the server that the request is still wanted while its client stalls, and when it no
+// keepAlive tells the server that the request is still wanted while its client stalls, and when it no
 // longer is. If one of these calls fails, the server finds out by itself.
-func (call Call) keep(ctx context.Context, to raft.PeerID, id uint64, ended <-chan struct{}) {
+func (call Call) keepAlive(ctx context.Context, to raft.PeerID, id uint64, ended <-chan struct{}) {
 	tick := time.NewTicker(idleTime / 6)
 	defer tick.Stop()
 	for ctx.Err() == nil {

@@ -26,13 +26,13 @@ type Server struct {
 	log     *slog.Logger
 
 	mu     sync.Mutex
-	open   map[raft.PeerID]map[uint64]*served
+	open   map[raft.PeerID]map[uint64]*openRequest
 	closed bool
 }
 
 // NewServer returns a Server that passes requests to h.
 func NewServer(h http.Handler, log *slog.Logger) *Server {
-	return &Server{handler: h, log: log, open: map[raft.PeerID]map[uint64]*served{}}
+	return &Server{handler: h, log: log, open: map[raft.PeerID]map[uint64]*openRequest{}}
 }
 
 // Close cancels all requests, and refuses new ones.
@@ -90,7 +90,7 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 }
 
 // find returns the request that a call belongs to, and begins it if the call is the first.
-func (s *Server) find(from raft.PeerID, h head) (*served, error) {
+func (s *Server) find(from raft.PeerID, h head) (*openRequest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch r := s.open[from][h.ID]; {
@@ -109,7 +109,7 @@ func (s *Server) find(from raft.PeerID, h head) (*served, error) {
 		cancel()
 		return nil, err
 	}
-	r := &served{ctx: ctx, cancel: cancel, idle: time.AfterFunc(idleTime, cancel),
+	r := &openRequest{ctx: ctx, cancel: cancel, idle: time.AfterFunc(idleTime, cancel),
 		abandoned: make(chan struct{}), in: make(chan piece, 1), out: make(chan piece),
 		header: http.Header{}}
 	if h.Sends {
@@ -117,7 +117,7 @@ func (s *Server) find(from raft.PeerID, h head) (*served, error) {
 		request.Header.Set("Content-Type", h.Type)
 	}
 	if s.open[from] == nil {
-		s.open[from] = map[uint64]*served{}
+		s.open[from] = map[uint64]*openRequest{}
 	}
 	s.open[from][h.ID] = r
 	go func() {
@@ -127,7 +127,7 @@ func (s *Server) find(from raft.PeerID, h head) (*served, error) {
 	return r, nil
 }
 
-func (s *Server) forget(from raft.PeerID, id uint64, r *served) {
+func (s *Server) forget(from raft.PeerID, id uint64, r *openRequest) {
 	r.idle.Stop()
 	r.cancel()
 	close(r.abandoned)
@@ -139,7 +139,7 @@ func (s *Server) forget(from raft.PeerID, id uint64, r *served) {
 }
 
 // serve treats a panic as package http does: it breaks the response off.
-func (s *Server) serve(r *served, request *http.Request) {
+func (s *Server) serve(r *openRequest, request *http.Request) {
 	defer func() {
 		cause := recover()
 		if cause != nil && cause != http.ErrAbortHandler {
@@ -157,8 +157,8 @@ type piece struct {
 	data []byte
 }
 
-// served is a request that a handler works on. It is the handler's body, and its ResponseWriter.
-type served struct {
+// openRequest is a request that a handler works on. It is the handler's body, and its ResponseWriter.
+type openRequest struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	idle      *time.Timer
@@ -173,7 +173,7 @@ type served struct {
 }
 
 // Read implements io.Reader.
-func (r *served) Read(p []byte) (int, error) {
+func (r *openRequest) Read(p []byte) (int, error) {
 	for len(r.unread.data) == 0 {
 		if r.unread.Last {
 			return 0, io.EOF
@@ -190,17 +190,17 @@ func (r *served) Read(p []byte) (int, error) {
 }
 
 // Header implements http.ResponseWriter.
-func (r *served) Header() http.Header { return r.header }
+func (r *openRequest) Header() http.Header { return r.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (r *served) WriteHeader(status int) {
+func (r *openRequest) WriteHeader(status int) {
 	if !r.responded {
 		r.responded, r.next.Status, r.next.Header = true, status, r.header.Clone()
 	}
 }
 
 // Write implements http.ResponseWriter.
-func (r *served) Write(p []byte) (written int, err error) {
+func (r *openRequest) Write(p []byte) (written int, err error) {
 	r.WriteHeader(http.StatusOK)
 	for written < len(p) && err == nil {
 		n := min(len(p)-written, pieceBytes-len(r.next.data))
@@ -212,7 +212,7 @@ func (r *served) Write(p []byte) (written int, err error) {
 	return written, err
 }
 
-func (r *served) send() error {
+func (r *openRequest) send() error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
