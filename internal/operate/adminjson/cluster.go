@@ -8,29 +8,32 @@ import (
 
 // Cluster is the answer to GET /cluster. Its size does not grow with the number of groups.
 type Cluster struct {
-	ID        raft.PeerID      `json:"id"` // of the process that has asked the others
-	Cluster   string           `json:"cluster,omitempty"`
-	Time      time.Time        `json:"time"`
-	Replicas  int              `json:"replicas"` // that each group should have
+	// ID is the process that collected this report.
+	ID      raft.PeerID `json:"id"`
+	Cluster string      `json:"cluster,omitempty"`
+	Time    time.Time   `json:"time"`
+	// Replicas is the number of replicas that each group should have.
+	Replicas  int              `json:"replicas"`
 	Health    ClusterHealth    `json:"health"`
 	Directory Directory        `json:"directory"`
-	Processes []ClusterProcess `json:"processes"` // by zone and id
+	Processes []ClusterProcess `json:"processes"` // sorted by zone and ID
 	Repair    Repair           `json:"repair"`
 }
 
-// ClusterHealth is the verdict on a cluster. A finding that is not about groups counts none.
+// ClusterHealth is the health verdict on a cluster. Groups is 0 in a finding that is not about groups.
 type ClusterHealth struct {
-	OK       bool           `json:"ok"`
-	Spare    int            `json:"spare"`  // the least of any group, and of the directory
-	Groups   map[string]int `json:"groups"` // by state
+	OK bool `json:"ok"`
+	// Spare is how many more voters may fail in the weakest group, including the directory group.
+	Spare    int            `json:"spare"`
+	Groups   map[string]int `json:"groups"` // the number of groups in each state
 	Problems []HostFinding  `json:"problems,omitempty"`
 	Warnings []HostFinding  `json:"warnings,omitempty"`
 }
 
 // Directory describes the group that records the processes and groups of a cluster.
 type Directory struct {
-	// Quorum: a majority has just confirmed the lists of processes and groups. Otherwise they are
-	// those that the process had last.
+	// Quorum is true if a majority of the directory group has just confirmed the lists of processes and groups.
+	// Otherwise the lists come from a local copy that may be stale.
 	Quorum bool          `json:"quorum"`
 	Leader raft.PeerID   `json:"leader,omitempty"`
 	Voters []raft.PeerID `json:"voters,omitempty"`
@@ -45,33 +48,34 @@ type ClusterProcess struct {
 	Drained   bool        `json:"drained,omitempty"`
 	Retired   bool        `json:"retired,omitempty"`
 	NoLeaders bool        `json:"no_leaders,omitempty"` // see raftctl drain --leaders
-	Replicas  int         `json:"replicas"`             // that it should have, or is getting
-	Leaders   int         `json:"leaders"`
-	// Missing is how many of the Replicas it does not store, if it answers.
+	// Replicas counts the replicas that the process should have, including those being moved to it.
+	Replicas int `json:"replicas"`
+	Leaders  int `json:"leaders"`
+	// Missing is how many of the Replicas the process does not store. It is 0 if the process does not answer.
 	Missing int `json:"missing,omitempty"`
 }
 
 // The states of a process.
 const (
 	Up     = "up"
-	Failed = "failed" // it answers, and its Host has failed
-	Silent = "silent" // it does not answer
-	Dead   = "dead"   // it has been silent for so long that its replicas are rebuilt elsewhere
+	Failed = "failed" // the process answers, but its Host has failed
+	Silent = "silent" // the process does not answer
+	Dead   = "dead"   // silent for so long that its replicas are rebuilt elsewhere
 )
 
-// Repair says what a cluster does to mend and balance itself.
+// Repair is the status of a cluster's automatic repair and balancing.
 type Repair struct {
 	Paused   bool   `json:"paused"`
-	Waiting  string `json:"waiting,omitempty"`  // why it holds back
-	Moves    []Move `json:"moves"`              // under way
-	Pending  int    `json:"pending"`            // moves that are planned, and have not begun
+	Waiting  string `json:"waiting,omitempty"`  // why repair is waiting
+	Moves    []Move `json:"moves"`              // the moves in progress
+	Pending  int    `json:"pending"`            // the number of planned moves that have not begun
 	Obstacle string `json:"obstacle,omitempty"` // why a move of the last round was not made
 }
 
 // Move is a step that changes the members or the leader of a group.
 type Move struct {
 	Name  string      `json:"name"`
-	Group string      `json:"group"` // its id, as in [ClusterGroup]
+	Group string      `json:"group"` // the group's ID, as in [ClusterGroup]
 	Kind  string      `json:"kind"`
 	From  raft.PeerID `json:"from,omitempty"`
 	To    raft.PeerID `json:"to,omitempty"`
@@ -81,21 +85,21 @@ type Move struct {
 // ClusterGroups is one page of the answer to GET /cluster/groups.
 type ClusterGroups struct {
 	Quorum bool           `json:"quorum"`         // see [Directory]
-	Total  int            `json:"total"`          // that pass the filters, on all pages
+	Total  int            `json:"total"`          // the number of matching groups on all pages
 	Next   string         `json:"next,omitempty"` // empty on the last page
 	Groups []ClusterGroup `json:"groups"`
-	// Stages: all processes know /cluster/reserve and /cluster/stage.
+	// Stages is true if all processes support /cluster/reserve and /cluster/stage.
 	Stages bool `json:"stages,omitempty"`
 }
 
-// ClusterGroup is a group as all its processes see it. The answers of /cluster/group and
-// /cluster/create have only what the directory knows: the name, the id, and the replicas.
+// ClusterGroup combines the reports of all replicas of a group. The responses of /cluster/group and /cluster/create
+// contain only what the directory group stores: the name, the ID and the replicas.
 type ClusterGroup struct {
 	Name     string        `json:"name"`
-	Group    raft.GroupID  `json:"group"` // a name that is used again gets another id
+	Group    raft.GroupID  `json:"group"` // a reused name gets a new ID
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 
-	State    string        `json:"state,omitempty"` // a node.GroupState, or one of those below
+	State    string        `json:"state,omitempty"` // a node.GroupState, Creating, Deleting or Unlisted
 	Leader   raft.PeerID   `json:"leader,omitempty"`
 	Voters   []raft.PeerID `json:"voters,omitempty"`
 	Learners []raft.PeerID `json:"learners,omitempty"`
@@ -105,17 +109,17 @@ type ClusterGroup struct {
 	Warnings []Finding     `json:"warnings,omitempty"`
 }
 
-// Done is the answer to a change of a cluster that has nothing else to say.
+// Done is the response to a cluster change that has no other result.
 type Done struct {
 	Done bool `json:"done"`
 }
 
-// Restoring is the kind of the problem of a group that is Creating until it has its backup.
+// Restoring is the Kind of the finding for a group that stays in the state Creating until its backup is restored.
 const Restoring = "restoring"
 
 // The states that only the groups of a cluster have.
 const (
 	Creating = "creating"
 	Deleting = "deleting"
-	Unlisted = "unlisted" // processes store it, and the directory does not know it
+	Unlisted = "unlisted" // stored by processes, but not listed in the directory group
 )

@@ -6,22 +6,22 @@ import "github.com/jraft-go/jraft/raft"
 type HostStatus struct {
 	Process
 	Health HostHealth `json:"health"`
-	// Clustered: the process belongs to a cluster with a directory, and serves /cluster.
+	// Clustered is true if the process belongs to a cluster with a directory group, and so serves /cluster.
 	Clustered bool `json:"clustered,omitempty"`
 }
 
-// Process is a node.HostStatus.
+// Process is the JSON form of node.HostStatus.
 type Process struct {
 	ID      raft.PeerID  `json:"id"`
 	Cluster string       `json:"cluster,omitempty"`
 	Addr    string       `json:"addr"`
 	Drained bool         `json:"drained,omitempty"`
 	Retired bool         `json:"retired,omitempty"`
-	Groups  *GroupCounts `json:"groups"` // nil: the answer is not a Host's
+	Groups  *GroupCounts `json:"groups"` // nil if the response is not from a Host
 	Fault   string       `json:"fault,omitempty"`
 }
 
-// GroupCounts says what the groups of a Host do.
+// GroupCounts counts the groups of a Host by status.
 type GroupCounts struct {
 	Running    int `json:"running"`
 	Failed     int `json:"failed"`
@@ -31,13 +31,13 @@ type GroupCounts struct {
 	Sleeping   int `json:"sleeping"`
 }
 
-// HostHealth is a node.HostHealth.
+// HostHealth is the JSON form of node.HostHealth.
 type HostHealth struct {
 	OK        bool           `json:"ok"`
 	CanCommit bool           `json:"can_commit"`
 	Ready     bool           `json:"ready"`
 	Spare     int            `json:"spare"`
-	Groups    map[string]int `json:"groups"` // by state
+	Groups    map[string]int `json:"groups"` // the number of groups in each state
 	Problems  []HostFinding  `json:"problems,omitempty"`
 	Warnings  []HostFinding  `json:"warnings,omitempty"`
 }
@@ -52,10 +52,10 @@ type HostFinding struct {
 // GroupList is one page of the answer to GET /groups.
 type GroupList struct {
 	ID     raft.PeerID            `json:"id"`
-	Total  int                    `json:"total"`          // that pass the filters, on all pages
+	Total  int                    `json:"total"`          // the number of matching groups on all pages
 	Next   raft.GroupID           `json:"next,omitempty"` // empty on the last page
 	Groups []GroupRow             `json:"groups"`
-	Addrs  map[raft.PeerID]string `json:"addrs,omitempty"` // of the members on this page
+	Addrs  map[raft.PeerID]string `json:"addrs,omitempty"` // the addresses of the members on this page
 }
 
 // GroupRow is what a Host says about one of its groups.
@@ -69,7 +69,7 @@ type GroupRow struct {
 	Life        string        `json:"life,omitempty"`
 	Term        raft.Term     `json:"term,omitempty"`
 	Applied     raft.Index    `json:"applied,omitempty"`
-	Spare       *int          `json:"spare,omitempty"` // only the leader knows
+	Spare       *int          `json:"spare,omitempty"` // nil unless this replica is the leader
 	Index       raft.Index    `json:"configuration_index,omitempty"`
 	Voters      []raft.PeerID `json:"voters,omitempty"`
 	Learners    []raft.PeerID `json:"learners,omitempty"`

@@ -7,33 +7,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Status is what a member knows: its answer to GET /status.
+// Status is a member's response to GET /status.
 type Status struct {
-	ID       raft.PeerID  `json:"id"`
-	Group    raft.GroupID `json:"group"`
-	Life     string       `json:"life,omitempty"` // these two tell groups of the same name apart
-	Origin   string       `json:"origin,omitempty"`
-	Role     string       `json:"role"`
-	Leader   raft.PeerID  `json:"leader,omitempty"`
-	Term     raft.Term    `json:"term"`
-	Sleeping bool         `json:"sleeping,omitempty"`
-	Problems []string     `json:"problems"`
-	Log      Log          `json:"log"`
-	Snapshot *Snapshot    `json:"snapshot,omitempty"`
-	ReadTime string       `json:"read_time,omitempty"`
+	ID    raft.PeerID  `json:"id"`
+	Group raft.GroupID `json:"group"`
+	// Life and Origin distinguish groups that have the same name.
+	Life     string      `json:"life,omitempty"`
+	Origin   string      `json:"origin,omitempty"`
+	Role     string      `json:"role"`
+	Leader   raft.PeerID `json:"leader,omitempty"`
+	Term     raft.Term   `json:"term"`
+	Sleeping bool        `json:"sleeping,omitempty"`
+	Problems []string    `json:"problems"`
+	Log      Log         `json:"log"`
+	Snapshot *Snapshot   `json:"snapshot,omitempty"`
+	ReadTime string      `json:"read_time,omitempty"`
 	Membership
-	Health *Health `json:"health"` // nil: the member runs a release that gives no verdict
+	Health *Health `json:"health"` // nil if the member's release reports no health verdict
 	// Undelivered counts the events that wait in this member's state, each once for every delivery that has yet to send it.
 	Undelivered uint64 `json:"undelivered,omitempty"`
 
-	// See admin.PilotHandler.
-	Autopilot string `json:"autopilot,omitempty"` // what it does, or waits for
+	// The remaining fields are set by admin.PilotHandler.
+	Autopilot string `json:"autopilot,omitempty"` // what the autopilot is doing or waiting for
 	Starting  bool   `json:"starting,omitempty"`  // the member does not run yet
 	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
 }
 
-// Hex returns a life or an origin as text, because JavaScript would round the number. It is empty
-// for 0.
+// Hex formats a life ID or an origin as text, because JavaScript would round the number. It returns "" for 0.
 func Hex(n uint64) string {
 	if n == 0 {
 		return ""
@@ -41,7 +41,7 @@ func Hex(n uint64) string {
 	return fmt.Sprintf("%x", n)
 }
 
-// Log is how far a member is.
+// Log contains the log indexes of a member.
 type Log struct {
 	First     raft.Index `json:"first"`
 	Last      raft.Index `json:"last"`
@@ -68,7 +68,7 @@ type Membership struct {
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
 	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
 	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
-	// WitnessLog is known to the witness, too.
+	// WitnessLog is reported by the leader, and by the witness itself.
 	WitnessLog *WitnessLog `json:"witness_log,omitempty"`
 
 	Version      uint32        `json:"version,omitempty"`
@@ -82,15 +82,16 @@ type Member struct {
 	Addr     string      `json:"addr"`
 	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
 	Priority int         `json:"priority,omitempty"`
-	Witness  bool        `json:"witness,omitempty"` // then it has no priority
-	// The rest is only known to the leader.
+	Witness  bool        `json:"witness,omitempty"` // Priority is 0 for a witness
+	// Only the leader knows the remaining fields for other members.
 	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
 	Applied   raft.Index `json:"applied,omitempty"`
 	LastHeard string     `json:"last_heard,omitempty"`
 	Problems  []string   `json:"problems,omitempty"`
 }
 
-// WitnessLog is what the witness keeps for a full voter that is down or behind, and what it may.
+// WitnessLog is the size of the entries that a witness retains for a full voter that is down or behind, and the limit
+// on that size.
 type WitnessLog struct {
 	Bytes int64 `json:"bytes"`
 	Limit int64 `json:"limit"`

@@ -2,7 +2,7 @@ package adminjson
 
 import "github.com/jraft-go/jraft/raft"
 
-// Health is a node.Health.
+// Health is the JSON form of node.Health.
 type Health struct {
 	OK          bool          `json:"ok"`
 	Leads       bool          `json:"leads"`
@@ -13,7 +13,7 @@ type Health struct {
 	Warnings    []Finding     `json:"warnings,omitempty"`
 }
 
-// Finding is a node.Finding.
+// Finding is the JSON form of node.Finding.
 type Finding struct {
 	Member raft.PeerID `json:"member,omitempty"`
 	Kind   string      `json:"kind"`

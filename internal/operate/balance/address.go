@@ -6,14 +6,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// address is where a configuration has a member.
+// address is a member's address as a group's configuration lists it.
 type address struct {
 	id   raft.PeerID
 	addr string
 }
 
-// findStaleAddresses finds the addresses at which leaders miss a member, and none hears it. That a process
-// advertises another address proves nothing by itself: the listed one may be a name, or a proxy.
+// findStaleAddresses finds the listed addresses at which some leader can't reach a member, and no leader can. It is not
+// enough that the process advertises another address, because the listed address may be a DNS name or a proxy.
 func (p *planner) findStaleAddresses() {
 	p.staleAddresses = map[address]bool{}
 	for _, g := range filter(p.groups, (*group).membersKnown) {
@@ -33,8 +33,8 @@ func (p *planner) advertisesOtherAddr(m Member) bool {
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
-// predecessor returns the member that a group still has at the address of another process, if that
-// member does not answer elsewhere. The group can't store the address twice.
+// predecessor returns the member of g that is still listed at the address of the process of, unless that member
+// advertises another address. A configuration can't list one address twice.
 func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	for _, m := range g.Members {
 		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
@@ -45,7 +45,7 @@ func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	return ""
 }
 
-// moved returns the members whose process has left the address that the group has for it.
+// moved returns the members whose process is no longer at the address in the group's configuration.
 func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		view := g.views[m.ID]
@@ -57,14 +57,14 @@ func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	return ids
 }
 
-// readdress plans to store the new addresses of members, before anything else.
+// readdress plans steps that store the new addresses of members, ahead of the group's other steps.
 func (p *planner) readdress(g *group) {
 	if !g.membersKnown() {
 		return
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
-		// The step would fail, and so keep the later ones from replacing that predecessor.
+		// While a predecessor has the address, this step would fail, and block the steps that replace the predecessor.
 		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}
@@ -72,7 +72,7 @@ func (p *planner) readdress(g *group) {
 	g.steps = append(steps, g.steps...)
 }
 
-// locate plans to tell a group without a leader where its members are, if some may have moved.
+// locate plans a step that sends the members' current addresses to a leaderless group, if a voter may have moved.
 func (p *planner) locate(g *group) {
 	if g.originalLeader == "" && !g.forked && !p.majorityLacksReplica(g) &&
 		slices.ContainsFunc(g.Voters(), p.advertisesOtherAddr) {

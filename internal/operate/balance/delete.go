@@ -11,11 +11,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrNoGroup is the objection to a plan for a group of which no process knows.
+// ErrNoGroup is returned when a plan is requested for a group that no process knows.
 var ErrNoGroup = errors.New("no process that answers has the group")
 
-// DeleteGroup deletes a group for good, or finishes doing so. The notice comes first: from then on
-// the group ends by itself, however the rest goes.
+// DeleteGroup plans to delete a group permanently, or to finish an interrupted deletion. The first step stores the
+// deletion record, so that the deletion completes even if later steps fail.
 func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	p, notices := c.newPlanner(), c.Notices()
 	p.deleted = filter(p.deleted, func(s Step) bool { return s.Group == id })
@@ -54,8 +54,8 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	return p.plan(), nil
 }
 
-// lives returns the lives of a group that are not deleted yet, and who has a replica of them. If
-// nobody has, the tombstones of replicas that moved away name them.
+// lives returns the life IDs of a group that are not deleted yet, and the processes that have such a replica. If no
+// process has one, the life IDs come from the tombstones of replicas that moved away.
 func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders []raft.PeerID) {
 	var moved []uint64
 	for _, p := range slices.Sorted(maps.Keys(c)) {
@@ -78,11 +78,11 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 	case len(lives) == 1:
 		return []uint64{notice.NoLife}, holders
 	}
-	return lives[1:], holders // a replica without a life is new to the group
+	return lives[1:], holders // life ID 0 belongs to a replica that has only just joined
 }
 
-// checkVanished returns an error if a group that is known only from the processes that it has left
-// may run on others. It would go on there, until some later run brings the notice.
+// checkVanished is for a group that is known only from tombstones. It returns an error if the group may run on
+// processes that have not answered, where it would keep serving until a later plan delivers the deletion record.
 func (p *planner) checkVanished() error {
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
@@ -97,9 +97,9 @@ func (p *planner) checkVanished() error {
 	return nil
 }
 
-// assignOrphans counts an empty replica as part of a deleted group of its name, unless a new group
-// has that name. A move leaves such a replica if its target restarts before the first entry. It has
-// no life that a notice could end, and no voters to ask.
+// assignOrphans gives an empty replica the life ID of a deleted group of the same name, unless a new group uses the
+// name. A move leaves such a replica behind if its target restarts before the first entry. It has no life ID that a
+// deletion record could match, and no voters to ask.
 func (c Cluster) assignOrphans(b notice.Board) {
 	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
 	for _, p := range c { // order: this only collects
@@ -144,8 +144,8 @@ func (c Cluster) TakesDeletions(id raft.PeerID) bool {
 	return c[id] != nil && c[id].Notices != nil && c[id].Managed
 }
 
-// CheckDeletion returns an error unless the processes that store the notice are enough to end a
-// life of a group: the other voters must be no majority.
+// CheckDeletion returns an error unless enough processes store the deletion record to stop the group with this life ID:
+// the voters without the record must not form a majority.
 func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.PeerID) bool) error {
 	const needs = "they must answer, use admin.WithReplicas, and run a release that deletes groups"
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(c)), stores) {
@@ -169,16 +169,16 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 	return nil
 }
 
-// purge plans to delete the replicas of deleted groups: on one process, or on all.
+// purge plans to delete the replicas of deleted groups on the process only, or on all processes if only is empty.
 func (p *planner) purge(only raft.PeerID) {
 	p.initialSteps = append(p.initialSteps, filter(p.deleted, func(s Step) bool {
 		return p.Cluster[s.From].Managed && (only == "" || s.From == only)
 	})...)
 }
 
-// majorityLacksReplica reports whether too few voters have a replica for a majority, although their processes
-// answer. Somebody may have called Host.Remove for them, or they have lost their disks. Only an
-// operator can tell, and what is left may be the last copy.
+// majorityLacksReplica reports whether so many voters answer without a replica that the rest are no majority. Either
+// Host.Remove was called on them, or they lost their disks. Only an operator can tell which, and the remaining replicas
+// may be the last copy.
 func (p *planner) majorityLacksReplica(g *group) bool {
 	lost := p.missing(g)
 	voters := g.Voters()

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drain takes all replicas off a process, and leaves it in a state: drained or retired. The notice
-// comes first, so that nothing arrives while the rest leaves.
+// Drain plans to move all replicas off a process, and to mark it as drained or retired. The first step stores the drain
+// record, so that no replica arrives while the others leave.
 func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	p := c.newPlanner()
 	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
@@ -42,7 +42,7 @@ func (p *planner) resume(id raft.PeerID) {
 	}
 }
 
-// Remaining returns the groups that count on a process, or whose data it could delete.
+// Remaining returns the groups that list the process as a member, or whose replica it could still delete.
 func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	p := c.newPlanner()
 	p.purge(id)
@@ -57,7 +57,7 @@ func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	return ids
 }
 
-// Knows reports whether anything refers to a process: its answer, a group or a notice.
+// Knows reports whether the process has answered, or is named by a group or a drain record.
 func (c Cluster) Knows(id raft.PeerID) bool {
 	return id != "" &&
 		(c[id] != nil || c.Notices().State(id) != notice.Active || len(c.Remaining(id)) > 0)

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// electable returns the voters that would keep the leadership: a leader hands over to any voter of
-// a higher priority. Drained processes and noLeaders are the last choice.
+// electable returns the voters that would keep the leadership: those with the highest priority, because a leader
+// transfers to any voter of a higher one. Drained processes and those in noLeaders are the last choice.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -29,7 +29,7 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	return ids
 }
 
-// shouldTransfer reports whether the leader is among noLeaders, and another voter would be better.
+// shouldTransfer reports whether the leader is in noLeaders, and another voter would be a better leader.
 func (p *planner) shouldTransfer(g *group) bool {
 	if !slices.Contains(p.noLeaders, g.Leader) {
 		return false
@@ -44,7 +44,7 @@ func (p *planner) setLeader(g *group, id raft.PeerID) {
 	g.Leader = id
 }
 
-// spreadLeaders makes the numbers of leaders as even as the replicas allow, with none on except. It
+// spreadLeaders balances the leader counts as far as the replicas allow, and puts no leader on the process except. It
 // plans at most one transfer for each group.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
@@ -69,12 +69,13 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	}
 }
 
-// transferGraph is the graph of possible transfers. A busy process may share no group with an idle one,
-// so leadership is shifted along paths, as in a matching.
+// transferGraph is the graph of possible leadership transfers. A busy process may share no group with an idle one, so
+// leadership is shifted along paths, as in a bipartite matching.
 type transferGraph struct {
 	*planner
 	except raft.PeerID
-	offers map[pair][]*group // groups that from leads, or once did, and to could lead
+	// offers lists, for each pair, the groups that pair.from leads or once led, and that pair.to could lead.
+	offers map[pair][]*group
 }
 
 func (h *transferGraph) assign(g *group, leader raft.PeerID) {
@@ -84,7 +85,7 @@ func (h *transferGraph) assign(g *group, leader raft.PeerID) {
 	}
 }
 
-// offer returns a group that can be handed over, or nil.
+// offer returns a group whose leadership can be transferred from at.from to at.to, or nil.
 func (h *transferGraph) offer(at pair) *group {
 	for list := h.offers[at]; len(list) > 0; list = h.offers[at] {
 		if g := list[len(list)-1]; g.Leader == at.from {
@@ -95,10 +96,11 @@ func (h *transferGraph) offer(at pair) *group {
 	return nil
 }
 
-// shiftOne takes one leadership from the busiest process that can reach one with at least two less.
+// shiftOne moves one leadership away from the busiest process that has a path to a process with at least two leaders
+// fewer. It reports whether there was such a path.
 func (h *transferGraph) shiftOne() bool {
 	order := h.ascending(h.leaders)
-	// The searches share their marks: what a busier process has reached in vain helps no other.
+	// All searches share via: a process that a busier source has visited in vain can't help a less busy source.
 	via := map[raft.PeerID]raft.PeerID{}
 	for _, source := range slices.Backward(order) {
 		if via[source] != "" {

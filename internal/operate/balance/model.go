@@ -21,21 +21,21 @@ const IncomingPriority = message.IncomingPriority
 type Process struct {
 	ID      raft.PeerID `json:"id"`
 	Cluster string      `json:"cluster"`
-	Addr    string      `json:"addr"` // of its transport
+	Addr    string      `json:"addr"` // the address of its transport
 	Zone    string      `json:"zone,omitempty"`
-	Managed bool        `json:"managed"` // its application lets replicas be started and deleted
-	Groups  []Group     `json:"groups"`  // all that it has a replica of, running or not
+	Managed bool        `json:"managed"` // the application lets replicas be started and deleted
+	Groups  []Group     `json:"groups"`  // all stored replicas, running or not
 
-	// Earlier releases report none of these.
+	// Earlier releases don't report MaxGroups, Notices and Trace.
 	MaxGroups int           `json:"max_groups,omitempty"`
 	Notices   *notice.Board `json:"notices,omitempty"`
-	// Trace is the life of the group that is to be deleted, if the process has a replica of it, or
-	// remembers one that has moved away.
+	// Trace carries the life ID of the group that is to be deleted, if the process has a replica of that group or the
+	// tombstone of one.
 	Trace *Group `json:"trace,omitempty"`
 
-	// State is what the notices of all processes say about this one, see [Cluster.Heed].
+	// State is this process's state according to the drain records of all processes. See [Cluster.Heed].
 	State notice.State `json:"-"`
-	// Version is that of its program, if the planner knows it.
+	// Version is the version of the process's program, or nil if it is unknown.
 	Version *uint32 `json:"-"`
 }
 
@@ -52,17 +52,17 @@ type Group struct {
 	Life    uint64       `json:"life,omitempty,string"`
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
-	// Version is that of the configuration. Earlier releases don't say.
+	// Version is the version in the group's configuration. Earlier releases don't report it.
 	Version uint32 `json:"version,omitempty"`
-	// Recovery is the result of [RecoveryOf]. Earlier releases don't say.
+	// Recovery is the result of [RecoveryOf]. Earlier releases don't report it.
 	Recovery string `json:"recovery,omitempty"`
-	// Changing: a membership change has begun, and is not committed yet.
+	// Changing is true while a membership change has begun but is not committed.
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
-	// Moved are the members that the leader has found at other addresses. Earlier releases don't say.
+	// Moved lists the members that the leader has found at other addresses. Earlier releases don't report it.
 	Moved []raft.PeerID `json:"moved,omitempty"`
-	// Empty: the replica runs, and has neither entries nor members. Earlier releases don't say.
+	// Empty is true if the replica runs, but has neither entries nor members. Earlier releases don't report it.
 	Empty bool `json:"empty,omitempty"`
 }
 
@@ -74,28 +74,30 @@ type Member struct {
 	Learner  bool        `json:"learner,omitempty"`
 }
 
-// Problem is a problem in the leader's verdict, or one that [Breaks] another replica, by its own.
+// Problem is a health problem. A leader reports all problems of its group. Another replica reports only its own, and
+// only those for which [Breaks] is true.
 type Problem = adminjson.Finding
 
-// CatchUp is how far a replica that was started has come.
+// CatchUp is the progress of a newly started replica.
 type CatchUp struct {
-	// Joined: it has stored and applied the configuration that it was started for.
+	// Joined is true once the replica has stored and applied the configuration that it was started for.
 	Joined bool `json:"joined"`
-	// Stored: it has only to apply that. Earlier releases don't say.
+	// Stored is true once the replica has stored that configuration. Earlier releases don't report it.
 	Stored bool       `json:"stored,omitempty"`
 	Index  raft.Index `json:"applied"`
 	Bytes  int64      `json:"installing_bytes,omitempty"`
 	Total  int64      `json:"snapshot_bytes,omitempty"`
-	// Restored is how much of the snapshots that it has installed its state machine has read.
+	// Restored is how many bytes of installed snapshots the replica's state machine has read.
 	Restored int64 `json:"restored_bytes,omitempty"`
-	// Copied is how much its process has received, for all groups. Earlier releases don't say.
+	// Copied is how many snapshot bytes the process has received for all groups. Earlier releases don't report it.
 	Copied int64 `json:"process_bytes,omitempty"`
 }
 
 // Incoming reports whether the member is the target of an unfinished move.
 func (m Member) Incoming() bool { return m.Learner && m.Priority == IncomingPriority }
 
-// Marked reports whether the member is a voter that an earlier release has left the mark of a move.
+// Marked reports whether the member is a voter that still has IncomingPriority, left over from an earlier release's
+// move.
 func (m Member) Marked() bool { return !m.Learner && m.Priority == IncomingPriority }
 
 // Member returns the member with that id.
@@ -130,21 +132,21 @@ func (g *Group) Incoming() raft.PeerID {
 	return ""
 }
 
-// Down reports whether the leader does not hear the member.
+// Down reports whether the leader finds the member silent or unreachable.
 func (g *Group) Down(id raft.PeerID) bool {
 	return slices.ContainsFunc(g.Problems, func(p Problem) bool {
 		return p.Member == id && (p.Kind == health.Silent || p.Kind == health.Unreachable)
 	})
 }
 
-// Broken reports whether the view has a problem of a member that [Breaks] it.
+// Broken reports whether the member has a problem for which [Breaks] is true.
 func (g *Group) Broken(id raft.PeerID) bool {
 	return slices.ContainsFunc(g.Problems, func(p Problem) bool {
 		return p.Member == id && Breaks(p.Kind)
 	})
 }
 
-// Breaks reports whether a replica with a kind of problem is of no use, whatever the others do.
+// Breaks reports whether this kind of problem makes a replica unusable, regardless of the other replicas.
 func Breaks(kind string) bool {
 	switch kind {
 	case health.Failed, health.Stopped, health.Unstarted, health.Diverged, health.Stalled,
@@ -154,7 +156,7 @@ func Breaks(kind string) bool {
 	return false
 }
 
-// ErrUnsettled marks an objection that usually passes within moments.
+// ErrUnsettled is wrapped by errors whose cause usually goes away within moments.
 var ErrUnsettled = errors.New("the group has not settled")
 
 // CheckHealth returns why the group should be left alone, or nil. It ignores the problems of the
@@ -196,7 +198,7 @@ func (g *Group) CheckTarget(id raft.PeerID) error {
 // Cluster is the processes that have answered.
 type Cluster map[raft.PeerID]*Process
 
-// Notices returns the notices of all processes.
+// Notices merges the drain and deletion records of all processes.
 func (c Cluster) Notices() (all notice.Board) {
 	for _, p := range c { // order: merging does not depend on it
 		if p.Notices == nil {
@@ -209,7 +211,7 @@ func (c Cluster) Notices() (all notice.Board) {
 	return all
 }
 
-// Heed makes notices count for plans and checks.
+// Heed applies the drain and deletion records in b to the reports, so that plans and checks respect them.
 func (c Cluster) Heed(b notice.Board) {
 	for id, p := range c { // order: each is changed by itself
 		p.State = b.State(id)
@@ -217,7 +219,7 @@ func (c Cluster) Heed(b notice.Board) {
 	c.assignOrphans(b)
 }
 
-// KeepsNotices reports whether any process can store a notice.
+// KeepsNotices reports whether any process can store drain and deletion records.
 func (c Cluster) KeepsNotices() bool {
 	for _, p := range c { // order: any one will do
 		if p.Notices != nil {
@@ -227,7 +229,7 @@ func (c Cluster) KeepsNotices() bool {
 	return false
 }
 
-// votersInZone counts the voters, apart from leaving, that are in the zone of a process.
+// votersInZone counts the voters, apart from leaving, that are in the same zone as the process of.
 func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	if c[of] == nil || c[of].Zone == "" {
 		return 0
@@ -240,21 +242,21 @@ func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	return n
 }
 
-// guessesZone reports whether a process may be in the zone of a voter that has not answered.
+// guessesZone reports whether the process to has a zone, and a voter whose zone is unknown might share it.
 func (c Cluster) guessesZone(g *Group, to, leaving raft.PeerID) bool {
 	return c[to].Zone != "" && slices.ContainsFunc(g.Members, func(m Member) bool {
 		return !m.Learner && m.ID != leaving && c[m.ID] == nil
 	})
 }
 
-// The objections to a move. They are fixed values because the planner meets millions of them.
+// The reasons to reject a move. They are preallocated because the planner checks millions of moves.
 var (
 	errNoSource  = errors.New("the source is not a member")
 	errNoTarget  = errors.New("the target is not among the processes that answer")
 	errIsMember  = errors.New("the target is a member already")
 	errUnmanaged = errors.New("the target takes no replicas: it does not use admin.WithReplicas")
 	errDrained   = errors.New("the target is drained, until a rebalance names it")
-	errUndrain   = errors.New("the target is drained, until raftctl undrain") // in a cluster
+	errUndrain   = errors.New("the target is drained, until raftctl undrain") // replaces errDrained in a self-repairing cluster
 	errRetired   = errors.New("the target is retired")
 	errTooOld    = errors.New("the target's program is older than the group's version: upgrade it")
 	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
@@ -263,8 +265,8 @@ var (
 		"processes")
 )
 
-// CheckMove returns why a replica does not belong on the target, or nil. The planner asks, and the
-// executor asks again before each change.
+// CheckMove returns why a replica must not move to the target, or nil. The planner calls it, and the executor calls it
+// again before each change.
 func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	source, _ := g.Member(from)
 	if !g.Has(from) {
@@ -283,8 +285,8 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	return nil
 }
 
-// CheckRemove returns why a voter can't be taken out before another has its place, or nil. Without
-// one that is down, a group tolerates as many failures as before.
+// CheckRemove returns why a voter can't be removed before its replacement has joined, or nil. Removing a voter that is
+// down does not reduce the number of failures that the group tolerates.
 func (g *Group) CheckRemove(id raft.PeerID) error {
 	if !g.Down(id) {
 		return errors.New("the leader hears it")

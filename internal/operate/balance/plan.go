@@ -20,13 +20,13 @@ const (
 	StepDelete   = "delete"
 	StepAddress  = "address"
 
-	// These need no leader.
+	// These steps need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
 	StepRemove      = "remove" // only in a cluster, see planner.replace
 	StepLocate      = "locate"
 
-	// These are about a process, and have no group.
+	// These steps apply to a process, and have no group.
 	StepDrain   = "drain"
 	StepRetire  = "retire"
 	StepResume  = "resume"
@@ -49,7 +49,7 @@ type Skip struct {
 	Reason string
 }
 
-// Load is what a process has before and after a plan.
+// Load counts the replicas and leaders of a process before and after a plan.
 type Load struct {
 	ID                          raft.PeerID
 	Replicas, Leaders           int
@@ -62,7 +62,7 @@ type Plan struct {
 	Steps   []Step
 	Skipped []Skip
 	Loads   []Load
-	Repairs bool // some steps give groups a voter back, see [Cluster.Repair]
+	Repairs bool // some steps replace or add a missing voter, see [Cluster.Repair]
 }
 
 // Rebalance evens out the numbers of leaders. With replicas it first ends all drains, spreads the
@@ -94,7 +94,7 @@ func (c Cluster) DrainLeaders(id raft.PeerID) Plan {
 	return p.plan()
 }
 
-// Replicate adds voters to the groups that have fewer than that.
+// Replicate plans to add voters to each group that has fewer than the given number.
 func (c Cluster) Replicate(voters int) Plan {
 	p := c.newPlanner()
 	short := func(g *group) bool { return len(g.Voters()) < voters }
@@ -143,17 +143,18 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 // group is a group as it will be after the steps that are planned so far.
 type group struct {
 	Group
-	led            bool // the view is the leader's
+	led            bool // Group is the leader's own view
 	views          views
 	forked         bool // see views.split
 	originalLeader raft.PeerID
-	displaced      bool          // the first leader's replica moves, so any voter may succeed it
+	displaced      bool          // the original leader's replica moves, so any voter may succeed it
 	holders        []raft.PeerID // the processes that have a replica, members or not
 	steps          []Step
 	skipped        error
 }
 
-// membersKnown reports whether it is known who the members are.
+// membersKnown reports whether the member list is reliable: it comes from the leader, no change is in progress, and the
+// group has not split.
 func (g *group) membersKnown() bool { return g.led && !g.Changing && !g.forked }
 
 func (g *group) add(kind string, from, to raft.PeerID) {
@@ -162,15 +163,17 @@ func (g *group) add(kind string, from, to raft.PeerID) {
 
 type planner struct {
 	Cluster
-	ids               []raft.PeerID // of the processes, sorted
-	groups            []*group      // sorted
+	ids               []raft.PeerID // the processes, sorted
+	groups            []*group      // sorted by ID
 	replicas, leaders map[raft.PeerID]int
-	stored            map[raft.PeerID]int // at the most, while the plan runs
+	stored            map[raft.PeerID]int // the peak number of replicas on each process while the plan runs
 	loads             []Load
-	initialSteps      []Step // before those of the groups
+	initialSteps      []Step // run before the steps of the groups
 	staleAddresses    map[address]bool
 	deleted           []Step // purges of the replicas that have missed the deletion of their group
-	inCluster         bool   // for a cluster, whose operators have other commands than those of Hosts
+	// inCluster is true when planning for a self-repairing cluster, whose operators have other commands than those of
+	// plain Hosts.
+	inCluster bool
 
 	noLeaders []raft.PeerID // see Goal.NoLeaders
 }
@@ -220,12 +223,12 @@ func (c Cluster) newPlanner() *planner {
 var errForked = errors.New("its replicas belong to different groups of the same name: stop the " +
 	"side with the wrong data")
 
-// ErrWitness is why a group is left alone that some Hosts share with a witness.
+// ErrWitness is the reason for skipping a group that has a witness.
 var ErrWitness = errors.New("it has a witness, and placement moves only full members: " +
 	"replace the witness with one, or change this group's members by hand")
 
-// changeable returns the groups that may be changed, and notes why the others may not. The executor
-// waits for those that merely have to settle.
+// changeable returns the groups that may be changed, and records why the others are skipped. It includes groups with
+// [ErrUnsettled], because the executor waits for them.
 func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
@@ -257,7 +260,8 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	})
 }
 
-// planCleanup plans what interrupted moves and lost disks have left to do: on one process, or on all.
+// planCleanup plans the steps that clean up after interrupted moves and lost disks, on the process only, or on all
+// processes if only is empty.
 func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	if !g.membersKnown() {
 		return

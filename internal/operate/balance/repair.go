@@ -9,19 +9,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Goal is what a cluster that repairs itself should be like.
+// Goal is the desired state of a self-repairing cluster.
 type Goal struct {
 	// Voters says how many voters each group should have. Other groups are left alone.
 	Voters map[raft.GroupID]int
 	// States has the processes that are drained or retired. They lose their replicas.
 	States map[raft.PeerID]notice.State
-	// Dead processes lose their replicas too, but only in groups whose leader misses them as well.
+	// Dead processes lose their replicas too, but only in groups whose leader also finds them down.
 	Dead []raft.PeerID
 	// Unusable voters are replaced, see [Cluster.Unusable].
 	Unusable map[Voter]bool
-	// NoLeaders are the processes that lead only the groups which no other can.
+	// NoLeaders lists the processes that should lead a group only if no other voter can.
 	NoLeaders []raft.PeerID
-	// Even allows the moves that can wait: those that even out zones, replicas and leaders.
+	// Even allows the moves that are not urgent: those that balance zones, replicas and leaders.
 	Even bool
 }
 
@@ -78,7 +78,7 @@ func (c Cluster) Repair(goal Goal) Plan {
 	return plan
 }
 
-// followDrains makes the goal's processes drained, and no others, whatever the notices say.
+// followDrains sets each process's drain state from the goal, overriding the drain records.
 func (p *planner) followDrains(goal Goal) {
 	for _, id := range p.ids {
 		own := *p.Cluster[id]
@@ -86,8 +86,8 @@ func (p *planner) followDrains(goal Goal) {
 	}
 }
 
-// trustAddresses takes a process's word for its address. A cluster knows no other, and its replicas
-// find a process that has moved, so no leader would miss it at the old one.
+// trustAddresses marks every listed address as stale that differs from the one the process advertises. A cluster uses
+// only advertised addresses, and its replicas find a moved process by themselves, so no leader would report it as down.
 func (p *planner) trustAddresses() {
 	for _, g := range p.groups {
 		for _, m := range filter(g.Members, p.advertisesOtherAddr) {
@@ -96,7 +96,7 @@ func (p *planner) trustAddresses() {
 	}
 }
 
-// nextToRemove returns the member that should leave a group next, if any. One that is down goes first.
+// nextToRemove returns the member that should leave the group next, if any. A member that is down goes first.
 func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	for _, m := range g.Members {
 		_, closed := goal.States[m.ID]
@@ -112,8 +112,8 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	return next
 }
 
-// replace moves a replica. If it stands in the way of its only successor, it is removed first: it
-// has failed, and no other process can take it, or the successor has its address.
+// replace plans to move the replica on from. It removes a voter before adding the replacement in two cases: the target
+// has that voter's address, or the replica has failed and can only be rebuilt on the same process.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	removable := func(id raft.PeerID) bool {
 		m, _ := g.Member(id)
@@ -140,8 +140,8 @@ func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	g.steps = append(g.steps, Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters, AnyTo: true})
 }
 
-// Unusable returns the voters that a working leader can't use now, whatever the reason. One that
-// catches up is not among them, however long that takes.
+// Unusable returns the voters that are down or broken, in groups with a working leader. It never includes a voter that
+// is merely catching up, however long that takes.
 func (c Cluster) Unusable() (voters []Voter) {
 	for _, g := range c.newPlanner().groups {
 		for _, m := range g.Voters() {
@@ -157,8 +157,8 @@ func (g *group) unusable(id raft.PeerID) bool {
 	return g.Down(id) || g.Broken(id) || g.views[id] != nil && g.views[id].Broken(id)
 }
 
-// failure says so if half of the voters or more are broken. Then the cause is hardly one machine's,
-// and their data is all that the group has.
+// failure returns an error if at least half of the voters are broken. The cause is then unlikely to be one machine, and
+// their data is all that the group has.
 func (g *group) failure() error {
 	broken := filter(g.Voters(), func(m Member) bool {
 		return g.views[m.ID] != nil && g.views[m.ID].Broken(m.ID)
@@ -171,7 +171,7 @@ func (g *group) failure() error {
 		len(broken), len(g.Voters()))
 }
 
-// Settled returns the leader's view of each group whose members are certain.
+// Settled returns the leader's view of each group that has no membership change in progress and has not split.
 func (c Cluster) Settled() (groups []Group) {
 	for _, g := range filter(c.newPlanner().groups, (*group).membersKnown) {
 		groups = append(groups, g.Group)

@@ -25,7 +25,8 @@ func (p *planner) move(g *group, from, to raft.PeerID) {
 	}
 }
 
-// join makes way for a new member, and counts it. A group has one incoming learner at a time.
+// join adds a member to the planned group, and updates the counts. It first cancels a move to any other target, because
+// a group has one incoming learner at a time.
 func (p *planner) join(g *group, m Member) {
 	if id := g.Incoming(); id != "" && id != m.ID {
 		p.cancel(g)
@@ -57,7 +58,8 @@ func (p *planner) evict(g *group, from raft.PeerID) bool {
 	return ok
 }
 
-// checkRoom counts no replica that leaves as room: its move may come later, or fail.
+// checkRoom returns errFull if the target has reached MaxGroups. Replicas that are to leave still count, because their
+// moves may come later, or fail.
 func (p *planner) checkRoom(g *group, to raft.PeerID) error {
 	own := p.Cluster[to]
 	if own != nil && own.MaxGroups > 0 && p.stored[to] >= own.MaxGroups &&
@@ -67,7 +69,7 @@ func (p *planner) checkRoom(g *group, to raft.PeerID) error {
 	return nil
 }
 
-// objection returns why a process can't take a replica, or nil. from is empty for a further voter.
+// objection returns why the process to can't take a replica, or nil. from is empty if a voter is added, not moved.
 func (p *planner) objection(g *group, from, to raft.PeerID) error {
 	return cmp.Or(p.check(&g.Group, from, to), p.checkRoom(g, to))
 }
@@ -85,8 +87,8 @@ func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
 	return to, ok
 }
 
-// best returns the best of some targets. The zone with the fewest voters counts most, then a copy
-// that has begun, then the fewest replicas.
+// best picks one of the targets. It prefers the zone with the fewest voters, then the target of an unfinished move,
+// then the process with the fewest replicas.
 func (c Cluster) best(
 	g *Group, from raft.PeerID, targets []raft.PeerID, replicas map[raft.PeerID]int,
 ) (raft.PeerID, bool) {
@@ -105,7 +107,8 @@ func (c Cluster) best(
 	}), true
 }
 
-// whyNoTarget gives each objection once, with the first process that it applies to.
+// whyNoTarget returns an error that lists each reason for rejecting a target once, with the first process it applies
+// to.
 func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	seen, reasons := []error{errIsMember}, []string(nil)
 	for _, to := range p.ids {
@@ -128,8 +131,8 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	return errors.New(text)
 }
 
-// Substitute returns the best target for a move or an addition whose own has failed. replicas are
-// the numbers that the plan leads to. A source that need not leave moves only if that is of use.
+// Substitute returns the best other target for a move or addition whose planned target has failed. replicas holds the
+// counts after the plan. Unless the source is drained or down, the move must still improve the balance.
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
@@ -145,8 +148,8 @@ func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {
 	return c.votersInZone(g, to, from) < c.votersInZone(g, from, from)
 }
 
-// spreadZones moves voters out of the zones that have the most of their group. Each move lowers the
-// number of pairs that share a zone, so planning ends.
+// spreadZones moves voters out of the zones that hold the most voters of their group. Each move lowers the number of
+// voter pairs that share a zone, so the loop terminates.
 func (p *planner) spreadZones(groups []*group) {
 	for _, g := range groups {
 		for p.spreadOne(g) {
@@ -172,9 +175,9 @@ func (p *planner) spreadOne(g *group) bool {
 	return false
 }
 
-// improves reports whether moving a voter is allowed, and brings two processes closer together.
-// Each such move lowers the sum of the squared counts, so planning ends. Learners stay: the
-// application has put them where it reads.
+// improves reports whether moving a voter is allowed, and narrows the gap between the two replica counts. Each such
+// move lowers the sum of the squared counts, so planning terminates. Learners never move, because the application has
+// placed them where it reads.
 func (p *planner) improves(g *group, from, to raft.PeerID) bool {
 	m, _ := g.Member(from)
 	return !m.Learner && p.replicas[from] > p.replicas[to]+1 && p.Cluster[from].Managed &&
@@ -186,7 +189,7 @@ func (p *planner) spreadReplicas(groups []*group) {
 	for _, g := range filter(groups, func(g *group) bool { return g.Incoming() != "" }) {
 		for _, from := range slices.Backward(p.ascending(p.replicas)) {
 			if to := g.Incoming(); p.improves(g, from, to) {
-				p.move(g, from, to) // it has copied data already
+				p.move(g, from, to) // prefer a target that has already copied data
 				break
 			}
 		}
@@ -210,7 +213,7 @@ type pair struct{ from, to raft.PeerID }
 type sweep struct {
 	*planner
 	on    map[raft.PeerID][]*group
-	tried map[pair]int // how many of on[from]
+	tried map[pair]int // how many groups of on[from] were tried for each pair
 }
 
 func (s *sweep) moveOne() bool {

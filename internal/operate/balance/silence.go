@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A drain and a deletion are done when something is gone. That it is in no answer proves nothing if
-// the processes that would know are silent. Nobody can tell how many voters an unseen group has, so
-// it is taken to have as many as the smallest that was seen.
+// usualVoters is the assumed size of a group if no group was seen. A drain or deletion is complete only when no replica
+// is left, but silent processes may hide a whole group. Such a group is assumed to be as large as the smallest one
+// seen.
 
 const usualVoters = 3
 
@@ -16,7 +16,7 @@ const usualVoters = 3
 // although no answer says so. silent is how many addresses have not answered.
 func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	if c[id] != nil {
-		return nil // it has named its replicas
+		return nil // the process has reported its replicas
 	}
 	p := c.newPlanner()
 	for _, g := range p.groups {
@@ -32,8 +32,8 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	return nil
 }
 
-// CheckEnd returns an error if the answers don't say who the voters of a group are, and a majority
-// of them may be silent.
+// CheckEnd returns an error if a deleted group may still be serving: the reports don't establish its voters, and the
+// silent addresses could be a majority of them.
 func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	p := c.newPlanner()
 	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {
@@ -48,8 +48,8 @@ func silentAddressesAdvice(addresses int) string {
 		"ones that are gone for good", addresses)
 }
 
-// configurationIsLatest reports whether no later configuration can be committed than the one that was seen. It
-// would be on a majority of that one's voters.
+// configurationIsLatest reports whether no configuration later than the reported one can be committed. A later one
+// would be stored on a majority of the reported voters.
 func (g *group) configurationIsLatest() bool {
 	voters := g.Voters()
 	answered := filter(voters, func(m Member) bool {

@@ -11,9 +11,8 @@ import (
 // views is one group as each of its replicas sees it.
 type views map[raft.PeerID]*Group
 
-// split reports whether the replicas form more than one group. Either it was founded twice, or it
-// was recovered and the majority that was taken for lost has returned. Terms and indexes don't say
-// which side has the right data.
+// split reports whether the replicas form more than one group. Either the group was bootstrapped twice, or the majority
+// returned after a forced recovery. Terms and indexes don't show which side has the right data.
 func (v views) split() bool {
 	for id, own := range v {
 		for otherID, other := range v {
@@ -28,8 +27,8 @@ func (v views) split() bool {
 	return false
 }
 
-// viable reports whether a replica leads, or a majority shares its configuration. Leftovers never
-// are such a majority, because the change that replaced their configuration has reached one.
+// viable reports whether a replica leads, or a majority shares its configuration. Removed replicas never form such a
+// majority, because the change that replaced their configuration has reached a majority of it.
 func (v views) viable(id raft.PeerID) bool {
 	own := v[id]
 	if !own.Has(id) {
@@ -43,33 +42,35 @@ func (v views) viable(id raft.PeerID) bool {
 	return own.Leader == id || own.Index > 0 && !own.Changing && len(agreeing) > len(voters)/2
 }
 
-// RecoveryOf names the last recovery of a configuration. The replicas that were given up in it have
-// another name, however long their logs are.
+// RecoveryOf returns an identifier of the configuration's last forced recovery. Replicas that the recovery excluded
+// have a different identifier, however long their logs are.
 func RecoveryOf(c *raft.Configuration) string {
 	return fmt.Sprintf("%d-%d", c.Recovery.Term, c.Recovery.Index)
 }
 
 const noRecovery = "0-0"
 
-// ErrOtherSide is why only an operator deletes or overwrites a replica.
+// ErrOtherSide describes a replica that a forced recovery has separated from its group. Only an operator may delete or
+// overwrite it.
 var ErrOtherSide = errors.New("a replica from the other side of a recovery, which may have " +
 	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To give those up, stop that " +
 	"process and empty its directory, or call Host.Remove there")
 
 var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
 
-// Recovered reports whether the group has gone on without a majority at some time.
+// Recovered reports whether the group has ever had a forced recovery.
 func (g *Group) Recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
 
-// otherSide reports whether a replica, which may be nil, has data, and does not say that it shares
-// the last recovery of the group.
+// otherSide reports whether replica has data, but does not report the same last forced recovery as g. replica may be
+// nil.
 func (g *Group) otherSide(replica *Group) bool {
 	return replica != nil && !replica.Empty && g.Recovery != "" && replica.Recovery != g.Recovery &&
 		(g.Recovered() || replica.Recovered())
 }
 
-// Recovery returns the parameter that has the replica on a process check its side before it is
-// deleted. It is empty if the process does not know the parameter, or has reported no data.
+// Recovery returns the "recovery" parameter for a request to delete the replica on a process. With it, the process
+// refuses if the replica is from the other side of a forced recovery. The result is empty if the process does not
+// support the parameter, or has reported no data.
 func (c Cluster) Recovery(g *Group, on raft.PeerID) string {
 	if view := c[on].view(g.ID); view != nil && view.Recovery != "" && !view.Empty {
 		return g.Recovery

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Adoptable returns what their leaders say about those of the groups that the directory does not
-// list yet. It fails unless each has a leader, and only members that are processes of the cluster:
-// the cluster would take any other member for dead, and replace it.
+// Adoptable returns the leader's report for each of the given groups that the directory group does not list yet. It
+// fails unless each has a leader, and all its members are processes of the cluster. The cluster would consider any
+// other member dead, and replace it.
 func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
 	groups, holders := map[string]adminjson.ClusterGroup{}, map[string]raft.GroupID{}
 	for _, g := range v.Groups {
@@ -27,7 +27,7 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 			return nil, fmt.Errorf("no process that answers has the group %q", id)
 		case g.State != adminjson.Unlisted:
 			continue
-		case directory.CheckName(g.Name) != nil: // its backup could not be restored
+		case directory.CheckName(g.Name) != nil: // a backup with this name could not be restored
 			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
 		case taken && groups[string(holder)].State == adminjson.Unlisted:
 			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s: adopt one of them",

@@ -9,22 +9,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The members judge themselves, and the leader judges the group: see package health. This file adds
-// what no single member can know: who does not answer, and whether the answers fit together. It
-// does so for a cluster, and for raftctl where there is none.
+// Package health lets each member assess itself, and the leader its group. This file adds what no single member can
+// know: which members don't answer, and whether the reports are consistent. Both clusters and raftctl use it.
 
-// The kinds of problems of a member that has said nothing about its group.
+// The kinds of problems of a member that has not reported on its group.
 const (
-	KindUnasked = "unasked" // its process has not answered, and perhaps nobody has asked it
-	KindMissing = "missing" // its process has answered
+	KindUnasked = "unasked" // its process has not answered, or was never asked
+	KindMissing = "missing" // its process has answered, but has no replica
 )
 
 // Replica is what one process says about one group.
 type Replica struct {
 	On raft.PeerID
 	*adminjson.GroupRow
-	Stranger bool // it is of another group of the same name, so it speaks only for itself
-	Starting bool // it has no term and no leader to tell yet
+	// Stranger is true if the replica belongs to another group of the same name. Its findings about other members are
+	// ignored.
+	Stranger bool
+	// Starting is true if the replica has no term or leader to report yet.
+	Starting bool
 }
 
 func (r Replica) leads() bool { return r.Spare != nil }
@@ -41,16 +43,17 @@ func KnowsMore(a, b *adminjson.GroupRow) int {
 		cmp.Compare(b.Applied, a.Applied), cmp.Compare(b.Term, a.Term))
 }
 
-// Group is what the replicas of a group say, and what the one who has asked them knows.
+// Group is the input for the verdict on one group: the replicas' reports, and the caller's own findings.
 type Group struct {
 	Replicas []Replica
-	Best     Replica // see KnowsMore
+	Best     Replica // the most up-to-date report, see KnowsMore
 	Members  []raft.PeerID
 
-	First, Last []adminjson.Finding // problems that the asker has found, to be listed there
-	// Absent returns why a member has no replica here. The zero finding says that this is no fault.
+	// First and Last are problems that the caller has found. They are listed before and after the others.
+	First, Last []adminjson.Finding
+	// Absent returns the finding for a member that is not in Replicas, or the zero finding if that is no problem.
 	Absent func(raft.PeerID) adminjson.Finding
-	// Doubt, if set, may return one more reason for which a member can't be counted on yet.
+	// Doubt, if set, returns a further reason to treat a member as unconfirmed, or the zero finding.
 	Doubt func(raft.PeerID) adminjson.Finding
 }
 
@@ -97,8 +100,8 @@ func (g *Group) faults() []adminjson.Finding {
 	return append(list, g.Last...)
 }
 
-// merge returns the findings of all replicas. Several may see one thing, and word it differently:
-// what a member says about itself goes first, and then what the leader says.
+// merge returns the findings of all replicas without duplicates. If several replicas report the same problem, a
+// member's own wording wins, and then the leader's.
 func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Finding) {
 	tell := func(r Replica, onlyOwn bool) {
 		earlier := list
@@ -129,7 +132,7 @@ func (g *Group) doubts() (list []adminjson.Finding) {
 		if g.Doubt != nil {
 			f = g.Doubt(id)
 		}
-		// A member that has just restarted is still confirmed to its leader.
+		// The leader still counts a member that has just restarted as confirmed, so compare their terms and leaders.
 		differs := slices.IndexFunc(g.Replicas, func(r Replica) bool {
 			return r.On == id && !r.Starting && (r.Term != g.Best.Term || r.Leader != g.Best.Leader)
 		})

@@ -40,19 +40,19 @@ func CheckStates(names []string) error {
 	return nil
 }
 
-// facts is what a verdict rests on.
+// facts is the input for a cluster's health verdict.
 type facts struct {
 	id       raft.PeerID
 	cluster  string
 	time     time.Time
-	intent   Intent // has at least this process
-	quorum   bool   // has confirmed the intent
-	unjoined bool   // the directory does not list this process
-	starting string // if it lists none, what the directory's member waits for
+	intent   Intent // always lists at least this process
+	quorum   bool   // a quorum of the directory group has confirmed intent
+	unjoined bool   // the directory group does not list this process
+	starting string // what the autopilot waits for, while no process is listed
 
 	stray   func(raft.GroupID) (name string, deleted bool)
 	reports map[raft.PeerID]*report
-	silent  map[raft.PeerID]error // the other processes
+	silent  map[raft.PeerID]error // the processes without a report, and why
 }
 
 func (f *facts) process(id raft.PeerID) (adminjson.ClusterProcess, bool) {
@@ -67,19 +67,19 @@ func (f *facts) process(id raft.PeerID) (adminjson.ClusterProcess, bool) {
 // View is a cluster at one moment.
 type View struct {
 	adminjson.Cluster
-	Groups []adminjson.ClusterGroup // by name and id
-	// unlisted has what the leaders say about the groups that the directory does not know.
+	Groups []adminjson.ClusterGroup // sorted by name and ID
+	// unlisted holds the leader's report for each group that the directory group does not list.
 	unlisted map[raft.GroupID]adminjson.GroupRow
 }
 
-// viewBuilder is a view in the making.
+// viewBuilder holds the state for computing a View.
 type viewBuilder struct {
 	*facts
 	View
 	status          RepairStatus
 	processes       map[raft.PeerID]*adminjson.ClusterProcess
-	activeProcesses int             // how many processes take replicas
-	zones           map[string]bool // theirs
+	activeProcesses int             // the number of processes that are not drained
+	zones           map[string]bool // the zones of the processes that are not drained
 }
 
 func judge(f *facts) *View {
@@ -91,7 +91,8 @@ func judge(f *facts) *View {
 	for _, state := range States {
 		j.Health.Groups[state] = 0
 	}
-	var term raft.Term // a deposed leader of the directory may not know it yet
+	// Use the repair status with the highest term: a deposed leader of the directory group may still report one.
+	var term raft.Term
 	for _, r := range f.reports {
 		if r.RepairStatus != nil && r.Directory != nil && r.Directory.Term > term {
 			j.status, term = *r.RepairStatus, r.Directory.Term
@@ -104,7 +105,7 @@ func judge(f *facts) *View {
 	j.judgeRepair()
 	j.sumUpGroups()
 	j.Health.OK = len(j.Health.Problems) == 0
-	return new(j.View) // without the reports
+	return new(j.View) // copy the View, so that the reports can be freed
 }
 
 func (j *viewBuilder) problem(id raft.PeerID, kind, format string, args ...any) {
@@ -145,7 +146,7 @@ func (j *viewBuilder) listProcesses() {
 	}
 }
 
-// zoneOf gives a process without a zone one of its own.
+// zoneOf returns the zone of a process. A process without a zone counts as a zone of its own.
 func zoneOf(p *adminjson.ClusterProcess) string { return cmp.Or(p.Zone, "\x00"+string(p.ID)) }
 
 func (j *viewBuilder) judgeDirectory() {
@@ -172,7 +173,7 @@ func (j *viewBuilder) judgeDirectory() {
 	default:
 		j.Health.Spare = *leader.Spare
 		for _, f := range g.Problems {
-			if j.silent[f.Member] == nil { // see judgeProcesses
+			if j.silent[f.Member] == nil { // judgeProcesses reports silent processes
 				j.problem(f.Member, kindDirectory, "in the directory: %s", f.Text)
 			}
 		}
@@ -182,7 +183,8 @@ func (j *viewBuilder) judgeDirectory() {
 	}
 }
 
-// judgeProcesses counts a process that is gone as a problem for as long as anything depends on it.
+// judgeProcesses adds the findings about processes. A silent process is a problem only while it has replicas, or is a
+// voter of the directory group.
 func (j *viewBuilder) judgeProcesses() {
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
@@ -242,7 +244,7 @@ func (j *viewBuilder) nameOf(id string) string {
 	return id
 }
 
-// sumUpGroups adds one finding for all groups that share it.
+// sumUpGroups counts the groups by state, and merges equal findings of several groups into one.
 func (j *viewBuilder) sumUpGroups() {
 	var problems, warnings health.Tally
 	for _, g := range j.Groups {

@@ -26,7 +26,7 @@ func (j *viewBuilder) judgeGroups() {
 		delete(stored, g.Group)
 	}
 	for id, replicas := range stored {
-		if name, deleted := j.stray(id); !deleted { // or these replicas are about to be deleted
+		if name, deleted := j.stray(id); !deleted { // replicas of a deleted group are about to be removed
 			j.judgeUnlisted(adminjson.ClusterGroup{Name: name, Group: id}, replicas)
 		}
 	}
@@ -36,8 +36,8 @@ func (j *viewBuilder) judgeGroups() {
 	})
 }
 
-// judgeRestores advises to repeat a restore only if that loses nothing. The directory may have gone
-// back in time, and the staged group may have served since.
+// judgeRestores adds a problem for each unfinished restore. It advises repeating the restore only if that loses
+// nothing: the directory group may have been rolled back, and the staged group may have served writes since.
 func (j *viewBuilder) judgeRestores() {
 	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
 	for _, r := range j.reports {
@@ -88,7 +88,7 @@ func (j *viewBuilder) judgeListed(g *adminjson.ClusterGroup, replicas []Replica)
 			j.judgePlacement(g)
 		}
 	}
-	// During a move the group knows of a member before the directory does.
+	// During a move, the group lists a new member before the directory group does.
 	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
 	slices.Sort(holders)
 	for _, id := range slices.Compact(holders) {
@@ -130,19 +130,20 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		all.Members = g.Replicas
 	}
 	relevant := func(r Replica) Replica {
-		// The target of a move knows no leader until it is first reached. That is only unconfirmed.
+		// The target of a move knows no leader until the leader first reaches it. That makes it unconfirmed, not
+		// faulty.
 		arriving := slices.Contains(g.Learners, r.On) && len(r.Voters) == 0
 		r.GroupRow = new(*r.GroupRow)
 		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
 			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
-			// One line says what each replica would say in other words.
+			// Drop the findings that a single finding about the group or the absent member replaces.
 			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
 				!stored && slices.Contains(all.Members, f.Member)
 		})
 		return r
 	}
 	for _, r := range replicas {
-		if slices.Contains(all.Members, r.On) { // any other is left over from a move
+		if slices.Contains(all.Members, r.On) { // other replicas are left over from moves
 			all.Replicas = append(all.Replicas, relevant(r))
 		}
 	}
@@ -155,7 +156,7 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		return nil
 	}
 	g.Leader, g.Sleeping = best.On, best.Sleeping
-	// A leader that sleeps has not noticed yet who is gone.
+	// A quiescent leader has not noticed yet which voters are down, so count them here.
 	spare := (len(g.Voters) - 1) / 2
 	for _, id := range g.Voters {
 		if j.reports[id] == nil {
@@ -177,7 +178,7 @@ func (j *viewBuilder) absent(id raft.PeerID) adminjson.Finding {
 	return newFinding(id, KindMissing, "is a member, but does not have the group at present")
 }
 
-// judgePlacement finds what a group can't know: that it should have more voters, or other zones.
+// judgePlacement adds the findings that a group can't make itself: too few voters, or a majority in one zone.
 func (j *viewBuilder) judgePlacement(g *adminjson.ClusterGroup) {
 	if want := j.intent.Replicas; len(g.Voters) < min(want, j.activeProcesses) {
 		g.State = health.Worse(g.State, health.Degraded)

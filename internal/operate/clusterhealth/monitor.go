@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// SyncTime is how long an operator's question waits for the directory's quorum, before it is
-	// answered from the copy.
+	// SyncTime is how long an operator's request waits for a quorum of the directory group, before it is answered from
+	// the local copy.
 	SyncTime = 2 * time.Second
 	// reportTime is how long the other processes have to answer.
 	reportTime = 3 * time.Second
@@ -29,13 +29,13 @@ const (
 	reportPath = "/cluster/report" // served only to other processes
 )
 
-// Monitor is the operator's side of one process of a cluster.
+// Monitor serves operator requests in one process of a cluster.
 type Monitor struct {
 	Cluster
 	server *relay.Server
-	admin  atomic.Pointer[http.Handler] // nil until it is mounted
+	admin  atomic.Pointer[http.Handler] // nil until Mount is called
 
-	gathering chan struct{} // held while the processes are asked
+	gathering chan struct{} // a semaphore, held while reports are gathered
 	last      *View
 }
 
@@ -54,17 +54,17 @@ func (o *Monitor) Answer(ctx context.Context, from raft.PeerID, message []byte) 
 	return o.server.Answer(ctx, from, message)
 }
 
-// Mount sets what serves the requests that other processes relay for their operators.
+// Mount sets the handler for the admin requests that other processes relay to this one.
 func (o *Monitor) Mount(admin http.Handler) { o.admin.Store(&admin) }
 
-// Relay has another process serve a request, see [relay.Call.Do].
+// Relay forwards a request to another process. See [relay.Call.Do].
 func (o *Monitor) Relay(
 	ctx context.Context, to raft.PeerID, r relay.Request, w http.ResponseWriter,
 ) error {
 	return relay.Call(o.Call).Do(ctx, to, r, w)
 }
 
-// serve ignores the errors of writes, which mean that the other process has gone.
+// serve handles a relayed request. It ignores write errors, which mean that the other process has gone.
 func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 	switch admin := o.admin.Load(); {
 	case r.URL.Path == reportPath:
@@ -81,8 +81,8 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Look returns a view that was begun at the given time or later. Callers that wait for their turn
-// share the next view, so many of them cost the cluster no more than one. Don't change the result.
+// Look returns a view of the cluster that was begun after since. Concurrent callers share the next view, so many
+// callers cost the cluster no more than one. The caller must not modify the result.
 func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	select {
 	case o.gathering <- struct{}{}:
@@ -93,14 +93,14 @@ func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	if o.last == nil || !o.last.Time.After(since) {
 		facts := o.gather(ctx)
 		if err := ctx.Err(); err != nil {
-			return nil, err // the others would seem silent
+			return nil, err // after a cancellation, the other processes would appear silent
 		}
 		o.last = judge(facts)
 	}
 	return o.last, nil
 }
 
-// Confirm reports whether the copy of the directory could be brought up to date in [SyncTime].
+// Confirm reports whether the local copy of the directory group's state could be updated within [SyncTime].
 func (o *Monitor) Confirm(ctx context.Context) bool {
 	if o.Pilot().Node() == nil {
 		return false

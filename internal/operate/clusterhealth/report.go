@@ -12,12 +12,12 @@ import (
 type report struct {
 	ID           raft.PeerID          `json:"id"`
 	Fault        string               `json:"fault,omitempty"`
-	Replicas     int                  `json:"replicas"`            // its setting
-	Directory    *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
+	Replicas     int                  `json:"replicas"`            // the configured number of replicas per group
+	Directory    *adminjson.GroupRow  `json:"directory,omitempty"` // nil if the directory group's member does not run
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`
-	// Empty are the groups that it leads, and whose whole logs have no backup, although they were
-	// founded for one.
+	// Empty lists the staged groups that this process leads, and that have applied their whole log without finding a
+	// backup.
 	Empty []raft.GroupID `json:"empty,omitempty"`
 }
 
@@ -76,7 +76,7 @@ func Row(g raft.GroupID, s *node.Status, v node.Health) adminjson.GroupRow {
 	return row
 }
 
-// Findings returns findings for JSON.
+// Findings converts findings to their JSON form.
 func Findings(list []node.Finding) (out []adminjson.Finding) {
 	for _, f := range list {
 		out = append(out, adminjson.Finding(f))

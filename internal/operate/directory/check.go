@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrName is in the errors of [CheckName].
+// ErrName is wrapped by the errors of [CheckName].
 var ErrName = errors.New("invalid name")
 
 // CheckName returns why a new group can't have a name, or nil.

@@ -14,10 +14,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Everything is stored as lines of one form: a magic, a checksum, a version, and JSON.
+// magic begins every stored line. It is followed by a checksum, a version, and JSON.
 const magic = "JRDIR"
 
-// Image is a state as it is stored. It shares nothing with the state that a command changes.
+// Image is the stored form of a [State]. Later commands don't change it.
 type Image struct {
 	Index      raft.Index  `json:"index"`
 	Paused     bool        `json:"paused,omitempty"`
@@ -32,7 +32,7 @@ type Image struct {
 	version uint32
 }
 
-// step is a line that follows the image in a journal.
+// step is one applied command in a journal, which consists of an Image followed by steps.
 type step struct {
 	Index   raft.Index `json:"index"`
 	Command Command    `json:"command"`
@@ -83,7 +83,7 @@ func DecodeCommand(data []byte) (*Command, error) {
 	return c, corrupt(c.Check())
 }
 
-// Image pins the state.
+// Image returns a point-in-time copy of the state.
 func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
@@ -144,8 +144,8 @@ func EncodeStep(index raft.Index, c *Command) []byte {
 	return encode(c.Version(), &step{index, *c})
 }
 
-// DecodeJournal returns the state after an image and the steps that follow it. It stops at a step
-// that it can't read, as a crash leaves one. The errors are those of [DecodeState].
+// DecodeJournal returns the state after an image and the steps that follow it. It stops at the first unreadable step,
+// which a crash may have left. The errors are those of [DecodeState].
 func DecodeJournal(data []byte) (*State, error) {
 	end := bytes.IndexByte(data, '\n') + 1
 	s, err := DecodeState(data[:end])
@@ -158,7 +158,7 @@ func DecodeJournal(data []byte) (*State, error) {
 		if err != nil || next.Command.Check() != nil || next.Index <= s.Index {
 			break
 		}
-		_ = s.Apply(next.Index, &next.Command, new(Changes)) // a refusal is a result
+		_ = s.Apply(next.Index, &next.Command, new(Changes)) // a command may have been rejected the first time, too
 	}
 	return s, nil
 }

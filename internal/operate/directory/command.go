@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Command changes the directory. One field is set. Each command may be repeated.
+// Command is a log entry of the directory group. Exactly one field is set. It is safe to repeat a command.
 type Command struct {
 	Join     *Join        `json:"join,omitempty"`
 	SetState *SetState    `json:"set_state,omitempty"`
@@ -17,30 +17,32 @@ type Command struct {
 	Pause    *bool        `json:"pause,omitempty"`
 	Create   *Create      `json:"create,omitempty"`
 	Place    *Place       `json:"place,omitempty"`
-	Ready    raft.GroupID `json:"ready,omitempty"` // the group has committed an entry
+	Ready    raft.GroupID `json:"ready,omitempty"` // this group has committed an entry
 	Assign   []Assignment `json:"assign,omitempty"`
 	Delete   *Delete      `json:"delete,omitempty"`
 	Adopt    *Adopt       `json:"adopt,omitempty"`
 
-	Ended   []raft.GroupID `json:"ended,omitempty"`   // these groups serve no more
-	Release raft.Index     `json:"release,omitempty"` // the names that were reserved up to this index
+	Ended   []raft.GroupID `json:"ended,omitempty"`   // these groups have stopped serving
+	Release raft.Index     `json:"release,omitempty"` // frees the names reserved up to this index
 	Claim   *Claim         `json:"claim,omitempty"`
 
 	Stage    *Stage       `json:"stage,omitempty"`
-	Activate raft.GroupID `json:"activate,omitempty"` // this staged group has its backup
+	Activate raft.GroupID `json:"activate,omitempty"` // this staged group has restored its backup
 
-	NoLeaders raft.PeerID `json:"no_leaders,omitempty"` // until a SetState makes it active
+	// NoLeaders keeps leaders off this process, until a SetState makes it active.
+	NoLeaders raft.PeerID `json:"no_leaders,omitempty"`
 
-	// Only version 1 needs these, see [Group.Counted].
-	Enlist  *Replica `json:"enlist,omitempty"`  // it is about to be started, if the group is Ready
-	Dropped *Replica `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
+	// Only format version 1 needs Enlist and Dropped. See [Group.Counted].
+	Enlist  *Replica `json:"enlist,omitempty"`  // this replica of a Ready group is about to be started
+	Dropped *Replica `json:"dropped,omitempty"` // this replica of a Deleting group is gone permanently
 }
 
-// Join records a process, or what has changed about it. It keeps what operators have said about it.
+// Join registers a process, or updates its record. It preserves the drain state that operators have set.
 type Join struct {
 	Process Process `json:"process"`
-	Limit   int     `json:"limit"` // of processes
-	// Empty: the run has started with an empty disk, so it is a new process, and keeps nothing.
+	Limit   int     `json:"limit"` // the maximum number of processes
+	// Empty is true if the process started with an empty data directory. It then counts as new, and loses its drain
+	// state.
 	Empty bool `json:"empty,omitempty"`
 }
 
@@ -54,11 +56,11 @@ type SetState struct {
 // Create records a name, unless there is a group of that name.
 type Create struct {
 	Name  string `json:"name"`
-	Limit int    `json:"limit"` // of groups
+	Limit int    `json:"limit"` // the maximum number of groups
 }
 
-// Place gives groups their ids and founders, or new ones if the founding has failed. The ids have
-// the numbers from First, which must be the next of the series, or 1 for a new one.
+// Place assigns IDs and initial voters to groups, or new ones after a failed bootstrap. The IDs are numbered from
+// First, which must be the next number of the series with this Tag, or 1 for a new series.
 type Place struct {
 	Tag    string      `json:"tag"`
 	First  uint64      `json:"first"`
@@ -67,23 +69,24 @@ type Place struct {
 
 // Placement is the part of a [Place] for one group.
 type Placement struct {
-	Name     string     `json:"name"`
-	Was      raft.Index `json:"was"` // it is ignored unless this is the record's Changed
+	Name string `json:"name"`
+	// Was must equal the record's [Group.Changed], or the placement is ignored as stale.
+	Was      raft.Index `json:"was"`
 	Founders []Founder  `json:"founders"`
 }
 
-// Assignment sets the route of a group that is Ready, from a committed configuration. It is ignored
-// if the directory has that of a later one. See [Group] for the fields.
+// Assignment updates the replica list of a Ready group from a committed configuration. It is ignored unless the
+// configuration is later than the recorded one. See [Group] for the fields.
 type Assignment struct {
 	ID       raft.GroupID  `json:"id"`
 	Replicas []raft.PeerID `json:"replicas"`
 	Voters   int           `json:"voters"`
 	Conf     raft.Index    `json:"conf"`
-	Term     raft.Term     `json:"term,omitempty"` // of the leader that has the configuration
+	Term     raft.Term     `json:"term,omitempty"` // the term of the leader that reported the configuration
 }
 
-// Follows reports whether the assignment has a later configuration than the record. The index alone
-// can't tell, because a recovery may continue from a shorter log. But it is all that version 1 has.
+// Follows reports whether the assignment has a later configuration than the record g. The index alone is not enough,
+// because a forced recovery may continue from a shorter log. Format version 1 has only the index.
 func (a Assignment) Follows(g Group) bool {
 	known := raft.LogID{Term: g.Term, Index: g.Conf}
 	return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})
@@ -102,24 +105,24 @@ type Replica struct {
 	On raft.PeerID  `json:"on"`
 }
 
-// Adopt records a Raft group that exists as Ready. See [Group] for the fields.
+// Adopt records an existing Raft group in the phase Ready. See [Group] for the fields.
 type Adopt struct {
 	Name     string        `json:"name"`
 	ID       raft.GroupID  `json:"id"`
 	Replicas []raft.PeerID `json:"replicas"`
 	Voters   int           `json:"voters"`
 	Conf     raft.Index    `json:"conf"`
-	Limit    int           `json:"limit"` // of groups
+	Limit    int           `json:"limit"` // the maximum number of groups
 	Life     uint64        `json:"life,string,omitempty"`
 }
 
-// Claim records the group of a replica that a process stores: as Found, or as Ready if it works.
+// Claim records a group of which a process stores a replica. The phase is Ready if Works is set, and Found otherwise.
 type Claim struct {
 	Adopt
 	Works bool `json:"works,omitempty"`
 }
 
-// The refusals of [State.Apply].
+// The errors with which [State.Apply] rejects a command.
 var (
 	ErrFull      = errors.New("the directory is full")
 	ErrStale     = errors.New("the directory has changed meanwhile")
@@ -133,14 +136,14 @@ var (
 
 // Changes says what some commands have touched.
 type Changes struct {
-	All       bool           // anything may have changed: the state was replaced
-	Processes bool           // one of them, or Paused
-	Names     []string       // of the records that have changed or are gone
-	Groups    []raft.GroupID // their ids, old and new
-	Placed    []raft.GroupID // those of Groups that a Place has just made
+	All       bool           // the state was replaced, so anything may have changed
+	Processes bool           // a process record or Paused has changed
+	Names     []string       // the names whose records were changed or removed
+	Groups    []raft.GroupID // the old and new IDs of those records
+	Placed    []raft.GroupID // the IDs in Groups that a Place has just issued
 }
 
-// Apply applies the valid command at an index, and adds to ch. It returns a refusal, or nil.
+// Apply applies a valid command, and adds what it changed to ch. An error means that the command was rejected.
 func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 	s.Index, s.version = index, max(s.version, c.Version())
 	switch {
@@ -204,7 +207,7 @@ func (s *State) change(g Group, ch *Changes) {
 	s.put(g)
 }
 
-// end removes a record, and so makes its id dead.
+// end removes a group's record, after which [State.Dead] is true for its ID.
 func (s *State) end(g Group, ch *Changes) {
 	s.remove(g.Name)
 	if ch.Names = append(ch.Names, RealName(g.Name)); g.ID == "" {
@@ -256,8 +259,8 @@ func (s *State) setNoLeaders(id raft.PeerID) error {
 	return nil
 }
 
-// forget removes a process that is given up. Deletions no longer wait for it. If it runs all the
-// same, it joins again. A drain outlasts that: the process may never have heard of it.
+// forget removes a process that is considered lost, so that deletions no longer wait for it. If the process still runs,
+// it joins again. Its drain state is kept in departed, because the process may never have learned of the drain.
 func (s *State) forget(id raft.PeerID, ch *Changes) {
 	if p, known := s.processes[id]; known && p.State != notice.Active {
 		s.departed = append(s.departed[max(0, len(s.departed)+1-maxDeparted):], SetState{id, p.State})

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Version 1 ends a group by counting the replicas that are left. These rules apply the logs that it
-// has written, and serve while a process runs it.
+// Format version 1 completes a deletion by counting the remaining replicas. This file replays logs of that version, and
+// handles deletions while any process still runs it.
 
 // Counted reports whether the group is being deleted by the rules of version 1.
 func (g Group) Counted() bool { return g.Phase == Deleting && !g.ByLog }
@@ -28,7 +28,7 @@ func (s *State) enlist(r *Replica, ch *Changes) error {
 	return nil
 }
 
-// knownProcesses returns a new list of those processes that the directory has, each once.
+// knownProcesses returns a new list of the ids that belong to registered processes, without duplicates.
 func (s *State) knownProcesses(ids []raft.PeerID) (list []raft.PeerID) {
 	for _, id := range ids {
 		if _, ok := s.processes[id]; ok && !slices.Contains(list, id) {
@@ -50,7 +50,7 @@ func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
 	}
 }
 
-// endIfNoMajority frees the name once the replicas are too few for a majority.
+// endIfNoMajority stores g, or removes it and frees its name if too few replicas remain for a majority.
 func (s *State) endIfNoMajority(g Group, ch *Changes) {
 	if len(g.Replicas) > g.Voters/2 {
 		s.change(g, ch)

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group that is Deleting ends by an entry of its own log, and a replica reports that. Its name is
-// then reserved until no process can take it for that of the old group.
+// A group in the phase Deleting stops by committing an entry in its own log, and one of its replicas reports that. The
+// name then stays reserved until no process can still resolve it to the old group.
 
 func (s *State) delete(c *Delete, ch *Changes) {
 	switch g, exists := s.groups[c.Name]; {
@@ -38,31 +38,32 @@ func (s *State) release(upTo raft.Index) {
 	maps.DeleteFunc(s.reserved, func(_ string, at raft.Index) bool { return at <= upTo })
 }
 
-// Reserved reports whether a process may still take a name for that of a group which has ended. No
-// new group of that name is placed meanwhile.
+// Reserved reports whether a process with a stale copy may still resolve the name to a deleted group. Until that ends,
+// no new group of that name is placed.
 func (s *State) Reserved(name string) bool { return s.reserved[name] != 0 }
 
-// maxCollected keeps a command small.
+// maxCollected limits the number of IDs in one Ended command.
 const maxCollected = 256
 
-// Collector decides for the directory's leader what the groups can't decide themselves: it ends
-// those whose logs take no entry, and releases names.
+// Collector runs on the leader of the directory group. It completes the deletion of groups that can't commit their
+// final entry, and releases reserved names.
 type Collector struct {
-	// Patience is how long a group has to end by itself.
+	// Patience is how long a group has to complete its deletion by itself.
 	Patience time.Duration
-	// Expiry is a time after which no process trusts a copy that it could not bring up to date.
+	// Expiry is the time after which no process trusts a copy of the state that it could not update.
 	Expiry time.Duration
 
-	since map[raft.Index]time.Duration // when it first saw the entries that it waits for
+	// since holds when the collector first saw each pending deletion or reservation, by log index.
+	since map[raft.Index]time.Duration
 
-	// processes are those that the directory listed when the collector last looked.
+	// processes are the processes that were registered at the last call of noteForgotten.
 	processes []raft.PeerID
-	// unpolledUntil is when the copies of all forgotten processes have expired. No poll asks such a process, although it
-	// may have got a copy from another one just before it was forgotten.
+	// unpolledUntil is when the state copies of all forgotten processes have expired. Polls skip such a process,
+	// although it may have fetched a copy just before it was forgotten.
 	unpolledUntil time.Duration
 }
 
-// noteForgotten looks for processes that have left the directory since its last call.
+// noteForgotten extends unpolledUntil if a process was forgotten since the last call.
 func (c *Collector) noteForgotten(s *State, now time.Duration) {
 	for _, id := range c.processes {
 		if _, listed := s.processes[id]; !listed {
@@ -74,13 +75,15 @@ func (c *Collector) noteForgotten(s *State, now time.Duration) {
 
 // Poll is the result of asking all processes whether their copies have reached an index.
 type Poll struct {
-	Index  raft.Index
-	Behind []raft.PeerID // they have not said yes
-	Lost   []raft.PeerID // they are silent, and an operator has said that they are gone for good
+	Index raft.Index
+	// Behind lists the processes that have not confirmed Index.
+	Behind []raft.PeerID
+	// Lost lists the silent processes that an operator has declared permanently gone.
+	Lost []raft.PeerID
 }
 
-// Observe notes what the state waits for. It reports whether there is anything, and whether a poll
-// could settle some of that now.
+// Observe records the pending deletions and reserved names. waits is true if there are any, and due is true if a poll
+// could resolve some of them now.
 func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
 	c.noteForgotten(s, now)
 	since := map[raft.Index]time.Duration{}
@@ -107,9 +110,8 @@ func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
 
 // Decide returns the commands that a poll justifies.
 //
-// A process whose copy says Deleting serves the group no more. Any process may be a voter by now,
-// so a group that does not end by itself waits for all, except those that are lost. See also
-// [State.Needs].
+// A process stops serving a group once its copy of the state shows the phase Deleting. Any process may have become a
+// voter, so a forced deletion waits for all processes except the lost ones. See also [State.Needs].
 func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Command) {
 	older := func(i raft.Index, d time.Duration) bool {
 		at, known := c.since[i]
@@ -145,9 +147,9 @@ func (p Poll) Awaited() []raft.PeerID {
 		func(id raft.PeerID) bool { return slices.Contains(p.Lost, id) })
 }
 
-// Needs reports whether a dead process must not be forgotten, because it may be a voter of a group.
-// Deletions don't wait for a process that is forgotten, so only a retirement releases it from a
-// group that is Deleting, or from one that is not seen, and may have moved there.
+// Needs reports whether a dead process must not be forgotten, because it may be a voter of a group. Deletions don't
+// wait for forgotten processes. So unless the process is retired, it is also needed by a Deleting group that lists it,
+// and by any group missing from seen, which may have moved there.
 func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	retired := s.processes[id].State == notice.Retired
 	for g := range s.Groups() {

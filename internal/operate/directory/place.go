@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Placer chooses the founders of new groups. The choice is the leader's, and is no part of the
-// format: the log has only its result.
+// Placer chooses the initial voters of new groups. Only the leader runs it, and the log contains only the result, so
+// the algorithm may change between releases.
 type Placer struct {
 	candidates []candidate
 }
@@ -31,8 +31,8 @@ func NewPlacer(s *State, works func(raft.PeerID) bool) *Placer {
 	return p
 }
 
-// Choose returns n founders, of which a majority works, or nil. It spreads them over the zones, and
-// then takes those with the fewest replicas, counting its earlier choices.
+// Choose returns n initial voters with a working majority, or nil. It spreads them over the zones, and then prefers the
+// processes with the fewest replicas, counting its earlier choices.
 func (p *Placer) Choose(n int) (founders []Founder) {
 	var rest, chosen []*candidate
 	for i := range p.candidates {
@@ -83,7 +83,8 @@ func (s *State) Room(n int) (processes, groups int) {
 	if len(limits) < n {
 		return len(limits), 0
 	}
-	// A process has at most one replica of each group, so the room of the largest may be of no use.
+	// A process has at most one replica of each group, so the largest processes may be unable to use all their
+	// capacity.
 	slices.Sort(limits)
 	groups = MaxGroups
 	for large := range n {

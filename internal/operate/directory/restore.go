@@ -8,9 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A backup is restored into a staged group. That is founded, repaired and moved like any other, but
-// its record has a name that no client can use. It gets the real name when it has the data, and the
-// group that had this name has ended.
+// A backup is restored into a staged group, which is bootstrapped, repaired and moved like any other, but under a name
+// that no client can use. It gets the real name once it has the data, and the previous group of that name is deleted.
 
 const stagedSuffix = "~restore"
 
@@ -38,12 +37,12 @@ func (s *State) Resolve(name string) Group {
 	return Group{}
 }
 
-// Stage records a staged group for each name, in place of an earlier one. Without First, it only
-// keeps the names from being created: it places no group, and replaces none.
+// Stage records a staged group for each name, replacing an earlier staged group. If First is 0, it only prevents the
+// names from being created, and neither places nor replaces a group.
 type Stage struct {
 	Names []string   `json:"names"`
 	First raft.Index `json:"first,omitempty"` // see [Group]
-	Limit int        `json:"limit"`           // of groups
+	Limit int        `json:"limit"`           // the maximum number of groups
 }
 
 const (
@@ -82,15 +81,15 @@ func (s *State) stage(c *Stage, ch *Changes) error {
 		} else if exists {
 			s.end(before, ch)
 		}
-		// Only the earlier attempt may have seen the old group.
+		// Keep First and Origin of the earlier attempt, because the old group may be gone by now.
 		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index,
 			First: max(c.First, before.First), Origin: before.Origin}, ch)
 	}
 	return nil
 }
 
-// activate gives a staged group its name. If another group has that, it begins to delete that one,
-// and has to be repeated when the name is free.
+// activate gives a staged group its real name. If another group has the name, activate begins to delete that group, and
+// the command must be repeated once the name is free.
 func (s *State) activate(id raft.GroupID, ch *Changes) error {
 	g, _ := s.GroupByID(id)
 	if g.Phase != Ready {
@@ -113,7 +112,7 @@ func (s *State) activate(id raft.GroupID, ch *Changes) error {
 	return nil
 }
 
-// Free reports whether no group has a name, and no process can believe that one has.
+// Free reports whether a name is neither in use nor [State.Reserved].
 func (s *State) Free(name string) bool {
 	_, taken := s.groups[name]
 	return !taken && !s.Reserved(name)

@@ -1,4 +1,4 @@
-// Package directory is the state of a cluster's directory: its processes, and the groups that
+// Package directory is the state machine of a cluster's directory group: it lists the processes, and the groups that
 // should exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
 // docs/internals/decisions/0025-the-directory.md.
 package directory
@@ -17,7 +17,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// GroupID is the id of the directory's own Raft group.
+// GroupID is the ID of the directory group.
 const GroupID raft.GroupID = "jraft.directory"
 
 // The limits of a cluster. Commands carry them, so that a release may change them.
@@ -26,69 +26,66 @@ const (
 	MaxGroups    = 100_000
 )
 
-// MaxNameBytes is the length of the longest name. The rest of an id is for [NewID].
+// MaxNameBytes is the maximum length of a group's name. It leaves room in a group ID for the suffix that [NewID] adds.
 const MaxNameBytes = 48
 
 // ErrNoGroup is documented at cluster.ErrNoGroup.
 var ErrNoGroup = bridge.ErrNoGroup
 
-// Process is what the directory knows of a process. All but State and NoLeaders is its own word.
+// Process is the record of a process. The process itself reports all fields except State and NoLeaders.
 type Process struct {
 	ID        raft.PeerID       `json:"id"`
 	Addr      string            `json:"addr"`
-	Zone      string            `json:"zone,omitempty"` // empty: a zone of its own
+	Zone      string            `json:"zone,omitempty"` // if empty, the process is a zone of its own
 	Labels    map[string]string `json:"labels,omitempty"`
 	MaxGroups int               `json:"max_groups"`
-	Run       uint64            `json:"run,string"` // drawn anew at each start
+	Run       uint64            `json:"run,string"` // the run ID, chosen anew at each start
 	State     notice.State      `json:"state,omitempty"`
-	NoLeaders bool              `json:"no_leaders,omitempty"` // it leads only where no other can
+	NoLeaders bool              `json:"no_leaders,omitempty"` // leads a group only if no other voter can
 }
 
 // Peer returns the process as a member.
 func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 
-// Phase says how far a group has come.
+// Phase is the stage of a group's lifecycle.
 type Phase string
 
-// The phases, in their order. Only a group that is Ready gets requests, so one that is Placing or
-// Founding has no data, and can be given up at any time. But see [State.GivenUp].
+// The phases, in order. Only a Ready group gets requests, so a Placing or Founding group has no data, and can be
+// abandoned at any time. But see [State.GivenUp].
 const (
-	Placing  Phase = "placing"  // it has only a name
-	Founding Phase = "founding" // its founders elect their first leader
-	Found    Phase = "found"    // instead of those two: an earlier directory has made it
+	Placing  Phase = "placing"  // the group has only a name
+	Founding Phase = "founding" // the initial voters elect their first leader
+	Found    Phase = "found"    // created by an earlier directory group, and not yet seen to work
 	Ready    Phase = "ready"
-	Deleting Phase = "deleting" // it may still have a majority
+	Deleting Phase = "deleting" // the group may still have a majority
 )
 
 // Group is the record of a group. Its slices are never changed in place.
 type Group struct {
 	Name    string       `json:"name"`
-	ID      raft.GroupID `json:"id,omitempty"` // of its Raft group; empty while Placing
+	ID      raft.GroupID `json:"id,omitempty"` // the Raft group's ID; empty while Placing
 	Phase   Phase        `json:"phase"`
-	Created raft.Index   `json:"created"` // the entry of the directory that has made this record
-	Changed raft.Index   `json:"changed"` // and the one that has changed it last
+	Created raft.Index   `json:"created"` // the index of the command that created this record
+	Changed raft.Index   `json:"changed"` // the index of the command that last changed it
 
-	Founders []Founder `json:"founders,omitempty"` // while Founding
-	// First is where the log of a staged group begins. It is not placed while that is 0.
+	Founders []Founder `json:"founders,omitempty"` // the initial voters, set only while Founding
+	// First is the index at which the log of a staged group begins. The group is not placed while First is 0.
 	First raft.Index `json:"first,omitempty"`
-	// Origin is the id of the first group that restores have replaced to arrive at this one. It is
-	// empty if they have replaced none.
+	// Origin is the ID that the group had before restores first replaced it. It is empty if none has.
 	Origin raft.GroupID `json:"origin,omitempty"`
-	// Life is that of the configuration of an adopted group. Other Hosts may have groups of its id.
+	// Life is the life ID of an adopted group. It distinguishes the group from others with the same ID on other Hosts.
 	Life uint64 `json:"life,string,omitempty"`
 
-	// Replicas is the route: the members of the group's configuration at Term and Conf, which has
-	// so many Voters. The group may have moved since.
+	// Replicas lists the members to which requests are routed. They come from the configuration at index Conf, reported
+	// in Term, which has Voters voters. The group may have moved since.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
 	Term     raft.Term     `json:"term,omitempty"`
 
-	// Joining are the targets of moves, which version 1 adds to the Replicas when it deletes the
-	// group.
+	// Joining lists the targets of moves. Format version 1 adds them to Replicas when it deletes the group.
 	Joining []raft.PeerID `json:"joining,omitempty"`
-	// ByLog: the group is Deleting, and ends by an entry of its own log. Otherwise see
-	// [Group.Counted].
+	// ByLog is true if a Deleting group stops by committing an entry in its own log. Otherwise see [Group.Counted].
 	ByLog bool `json:"by_log,omitempty"`
 }
 
@@ -98,7 +95,7 @@ func (g Group) Lineage() raft.GroupID { return cmp.Or(g.Origin, g.ID) }
 // Lists reports whether a process is one of the Replicas.
 func (g Group) Lists(id raft.PeerID) bool { return slices.Contains(g.Replicas, id) }
 
-// Founder is a first voter of a group. Only that run of the process may bootstrap it.
+// Founder is an initial voter of a group. The process may bootstrap the group only while it has this run ID.
 type Founder struct {
 	ID   raft.PeerID `json:"id"`
 	Addr string      `json:"addr"`
@@ -109,8 +106,8 @@ type Founder struct {
 type Series struct {
 	Tag  string `json:"tag"`
 	Last uint64 `json:"last"`
-	// GivenUp are the numbers of the foundings that were given up, ascending. Those of a cluster that
-	// can found nothing follow each other, so they take no more room as time passes.
+	// GivenUp lists the numbers of abandoned bootstrap attempts in ascending order. Consecutive numbers share a span,
+	// so the list does not grow while a cluster keeps failing to bootstrap groups.
 	GivenUp []Span `json:"given_up,omitempty"`
 }
 
@@ -120,7 +117,7 @@ type Span struct {
 	Last  uint64 `json:"last"`
 }
 
-// Tombstone is a deleted group that was adopted.
+// Tombstone records the deletion of an adopted group.
 type Tombstone struct {
 	ID   raft.GroupID `json:"id"`
 	Life uint64       `json:"life,string,omitempty"`
@@ -131,9 +128,11 @@ const (
 	TagBytes = 6
 	// MaxInSeries is the highest number that fits into an id.
 	MaxInSeries = 99_999_999
-	// maxSeries is part of the format. Replicas from a series that was forgotten are kept.
+	// maxSeries limits how many series are remembered, and is part of the format. Replicas whose series was dropped are
+	// never deleted.
 	maxSeries = 4096
-	// maxDeparted is part of the format. A process that has dropped out returns with its own word.
+	// maxDeparted limits State.departed, and is part of the format. A process that was dropped from that list rejoins
+	// in the state that it reports itself.
 	maxDeparted = 4096
 )
 
@@ -153,20 +152,24 @@ func splitID(id raft.GroupID) (name, tag string, number uint64, ok bool) {
 	return string(id[:dot]), tag, number, true
 }
 
-// State is the directory at one point of its log. Its zero value is not usable, see [New].
+// State is the directory group's state at one index of its log. Its zero value is not usable, see [New].
 type State struct {
-	Index  raft.Index // of the last command
+	Index  raft.Index // the index of the last applied command
 	Paused bool       // nothing is repaired or balanced
 
-	version    uint32 // see [Command.Version]
-	processes  map[raft.PeerID]Process
-	groups     map[string]Group
-	series     []Series                   // the oldest first; no list in them is changed in place
-	departed   []SetState                 // forgotten while drained or retired; the oldest first
-	tombstones map[raft.GroupID]Tombstone // deleted groups that no series speaks for
-	reserved   map[string]raft.Index      // see [State.Reserved]; the entry that has ended the group
+	version   uint32 // see [Command.Version]
+	processes map[raft.PeerID]Process
+	groups    map[string]Group
+	// series is sorted oldest first. The GivenUp lists are never modified in place.
+	series []Series
+	// departed lists the processes that were forgotten while drained or retired, oldest first.
+	departed []SetState
+	// tombstones holds the deleted groups whose IDs belong to no series.
+	tombstones map[raft.GroupID]Tombstone
+	// reserved maps each name that is [State.Reserved] to the index at which its group ended.
+	reserved map[string]raft.Index
 
-	// These follow from groups.
+	// The remaining fields are derived from groups.
 	names  map[raft.GroupID]string
 	load   map[raft.PeerID]int
 	phases map[Phase]map[string]bool
@@ -198,7 +201,7 @@ func (s *State) Processes() (all []Process) {
 	return all
 }
 
-// Peers returns those of the processes that the directory knows, with their addresses.
+// Peers returns the registered processes among ids, with their addresses.
 func (s *State) Peers(ids []raft.PeerID) (peers []raft.Peer) {
 	for _, id := range ids {
 		if p, ok := s.processes[id]; ok {
@@ -217,7 +220,7 @@ func (s *State) Group(name string) (Group, bool) {
 	return g, ok
 }
 
-// GroupByID returns the record that has a Raft group.
+// GroupByID returns the record with this Raft group ID.
 func (s *State) GroupByID(id raft.GroupID) (Group, bool) { return s.Group(s.names[id]) }
 
 // Groups yields the groups of all phases, in no order.
@@ -237,7 +240,7 @@ func (s *State) In(phase Phase) iter.Seq[Group] {
 	}
 }
 
-// Issued returns the last number of a series; 0: there is no such series.
+// Issued returns the last number issued in the series with this tag, or 0 if there is no such series.
 func (s *State) Issued(tag string) uint64 {
 	if at := s.seriesAt(tag); at >= 0 {
 		return s.series[at].Last
@@ -249,8 +252,8 @@ func (s *State) seriesAt(tag string) int {
 	return slices.IndexFunc(s.series, func(x Series) bool { return x.Tag == tag })
 }
 
-// ended reports whether the directory has had a Raft group and has it no longer, and if so, whether
-// it has given up its founding.
+// ended reports whether a Raft group once had a record and no longer has one. givenUp is true if its bootstrap was
+// abandoned.
 func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
 	if _, recorded := s.names[id]; recorded {
 		return false, false
@@ -266,14 +269,14 @@ func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
 	return true, givenUp
 }
 
-// findSpan returns the position of the span that has a number, or where that would be.
+// findSpan returns the position of the span that contains number, or the position at which it would be inserted.
 func findSpan(spans []Span, number uint64) (at int, found bool) {
 	at, _ = slices.BinarySearchFunc(spans, number,
 		func(s Span, n uint64) int { return cmp.Compare(s.Last, n) })
 	return at, at < len(spans) && spans[at].First <= number
 }
 
-// giveUp notes that a founding has failed. An id from a series that was forgotten needs no note.
+// giveUp records that the bootstrap of a group was abandoned. It ignores IDs whose series is no longer remembered.
 func (s *State) giveUp(id raft.GroupID) {
 	_, tag, number, ok := splitID(id)
 	if !ok || number > s.Issued(tag) {
@@ -295,35 +298,35 @@ func (s *State) giveUp(id raft.GroupID) {
 	series.GivenUp = slices.Concat(spans[:from], []Span{joined}, spans[to:])
 }
 
-// Dead reports whether a Raft group was deleted. That is final, so a stale copy may be asked. A
-// group that the directory has never heard of is not dead.
+// Dead reports whether a Raft group was deleted. Deletion is final, so even a stale copy of the state is right if it
+// returns true. An unknown group is not dead.
 func (s *State) Dead(id raft.GroupID) bool {
 	ended, givenUp := s.ended(id)
 	return ended && !givenUp
 }
 
-// GivenUp reports whether the founding of a Raft group was given up. Nobody has asked for its
-// deletion, and a directory that has gone back in time may give up a group that has been Ready. So
-// only a replica without data may be dropped, and the group can be adopted.
+// GivenUp reports whether the bootstrap of a Raft group was abandoned. That is not a deletion: after a rollback, the
+// directory group may abandon a group that had been Ready. So only replicas without data may be dropped, and the group
+// can be adopted.
 func (s *State) GivenUp(id raft.GroupID) bool {
 	_, givenUp := s.ended(id)
 	return givenUp
 }
 
-// Life returns the life of an adopted group, also after its deletion; else 0.
+// Life returns the life ID of an adopted group, even after its deletion. It returns 0 for other groups.
 func (s *State) Life(id raft.GroupID) uint64 {
 	g, _ := s.GroupByID(id)
 	return cmp.Or(g.Life, s.tombstones[id].Life)
 }
 
-// MarkedTag reports whether a tag has the marks that leaders give to theirs: a digit first, and a
-// round checksum. They tell such an id from one like "db.shards-1", which a program has chosen.
+// MarkedTag reports whether a tag looks generated: it begins with a digit, and its checksum is a multiple of 32. This
+// distinguishes generated IDs from one like "db.shards-1" that a program has chosen.
 func MarkedTag(tag string) bool {
 	return '0' <= tag[0] && tag[0] <= '9' && raft.Checksum([]byte(tag))%32 == 0
 }
 
-// NameOf returns the name of a Raft group. If the directory does not have the group, that is the
-// name under which another directory has created it, or else the id.
+// NameOf returns the name of a Raft group. For a group without a record, it returns the name within a generated ID, or
+// else the whole ID.
 func (s *State) NameOf(id raft.GroupID) string {
 	if name, ok := s.names[id]; ok {
 		return RealName(name)

@@ -2,9 +2,8 @@ package directory
 
 import "slices"
 
-// Version is the newest version of the format. Members give it as node.Options.Version, so the
-// directory's Raft group gets it once all of them run it. Until then only commands of version 1
-// enter the log.
+// Version is the newest version of the format. Members pass it as node.Options.Version, so the directory group reaches
+// it once all members support it. Until then only commands of version 1 enter the log.
 const Version = 2
 
 // Version returns the version that a member needs to apply the command. A state has the highest
@@ -21,7 +20,7 @@ func (c *Command) Version() uint32 {
 	return 1
 }
 
-// For returns the command without those optional fields that a directory of some version lacks.
+// For returns the command without the optional fields that the given format version lacks.
 func (c Command) For(version uint32) Command {
 	if version < 2 {
 		c.Assign = slices.Clone(c.Assign)

@@ -1,11 +1,11 @@
-// Package discovery lets machines with the same configuration find their group, or agree on who
-// founds it. See docs/internals/decisions/0017-seeds-agree-on-the-founders.md.
+// Package discovery lets machines with the same configuration find their group, or agree on its initial voters. See
+// docs/internals/decisions/0017-seeds-agree-on-the-founders.md.
 //
-// An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own.
-// The host does the sending and the waiting: package autopilot, or the simulator.
+// An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own. The agent does no
+// I/O: package autopilot or the simulator sends and waits.
 //
-// Anybody may call: a machine of another deployment has perhaps had this address before. So an
-// agent learns of its group only from replies, and calls only its seeds and those whom they name.
+// Requests may come from anywhere, because a machine of another deployment may have had this address before. So an
+// agent learns of its group only from replies, and calls only its seeds and the addresses that they name.
 package discovery
 
 import (
@@ -25,25 +25,31 @@ const (
 	// RoundsPerTimeout is how many pauses between rounds make an election timeout.
 	RoundsPerTimeout = 2
 
-	announceEvery       = RoundsPerTimeout     // a leader greets the seeds
-	bootstrapWaitRounds = 4 * RoundsPerTimeout // before a founding, for an existing group to speak up
-	callerExpiryRounds  = 6 * RoundsPerTimeout // a caller is forgotten; above the longest round
+	// announceEvery is the interval at which a leader sends its card to the seeds.
+	announceEvery = RoundsPerTimeout
+	// bootstrapWaitRounds delays a bootstrap, so that an existing group has time to announce itself.
+	bootstrapWaitRounds = 4 * RoundsPerTimeout
+	// callerExpiryRounds is when a caller is forgotten. It must exceed the duration of the longest round.
+	callerExpiryRounds = 6 * RoundsPerTimeout
 )
 
-// maxCallers bounds what an agent remembers. Those that don't fit call again.
+// maxCallers limits how many callers an agent remembers. Callers that don't fit will call again.
 const maxCallers = 64
 
 // Options configure an agent.
 type Options struct {
-	Self   raft.Peer // a witness has the priority [raft.Witness]
-	Expect int       // how many found the group; 0: this machine has no part in a founding
-	Terms  uint32    // a checksum of the settings on which the quorum rests
-	// Unanimous: the seeds come from a name, so machines may see different ones. Majorities of two
-	// such lists need not overlap.
+	Self raft.Peer // a witness has the priority [raft.Witness]
+	// Expect is the number of initial voters. If it is 0, this machine takes no part in a bootstrap.
+	Expect int
+	// Terms is a checksum of the settings that determine the bootstrap quorum.
+	Terms uint32
+	// Unanimous requires all seeds to agree. It is set if the seeds come from a DNS name: machines may then see
+	// different lists, whose majorities need not overlap.
 	Unanimous bool
-	Manual    bool // this machine takes part only in a founding that an operator has ordered
-	Random    uint64
-	Save      func(Record) error // returns when the record is durable
+	// Manual restricts this machine to a bootstrap that an operator has ordered.
+	Manual bool
+	Random uint64
+	Save   func(Record) error // returns when the record is durable
 }
 
 // Member is what the agent needs to know of the member on its machine, once that runs.
@@ -52,37 +58,38 @@ type Member struct {
 	Commit        raft.Index
 	Leader        raft.Peer
 	Removed       bool
-	Silent        []raft.PeerID // known to a leader
+	Silent        []raft.PeerID // the members that this leader does not hear
 	NeedsLeader   bool          // see handover.go
 }
 
-// Agent speaks for one machine. It is not safe for concurrent use.
+// Agent runs the discovery protocol for one machine. It is not safe for concurrent use.
 type Agent struct {
 	o      Options
 	rand   *rand.Rand
-	record Record // always what is on disk
+	record Record // always equal to the record on disk
 	member *Member
 
 	round      int
-	seeds      []string // of this round
+	seeds      []string // the seeds of the current round
 	callers    []caller
-	extraAddrs []string // whom to call in the next round, besides the seeds
+	extraAddrs []string // addresses to call in the next round, besides the seeds
 	attempt    attempt
 	ordered    bool
 	waiting    string
-	keptOut    bool // says the leader that has answered last
-	// added has the directories that this leader has added, and that may not know it yet.
+	keptOut    bool // the last leader to reply refuses to add this machine again
+	// added maps the data directory ID of each machine that this leader has added, and that may not know it yet, to the
+	// index of the configuration.
 	added map[uint64]raft.Index
 
-	missedLeader string // the leader's address; see handover.go
-	missedFrom   int    // a round
+	missedLeader string // the address of a leader that this machine can't reach; see handover.go
+	missedFrom   int    // the round in which missedLeader was set
 
 	leaving       bool
 	leaveRequests map[raft.PeerID]int // members that have asked to be removed, and in which round
 }
 
-// caller is a machine that has sent its card lately. Replies make no callers: the transport proves
-// who sends a request, but not who answers one that is for anybody.
+// caller is a machine that has recently sent its card in a request. A reply never creates a caller: the transport
+// authenticates the sender of a request, but not the machine that answers an unaddressed one.
 type caller struct {
 	Card
 	round   int
@@ -111,8 +118,8 @@ func (a *Agent) save(r Record) error {
 	return err
 }
 
-// Settled reports whether the member may start, and with which first peers. Only the very
-// directories that were chosen get any: a founder that has lost its disk must not found again.
+// Settled reports whether the member may start, and returns its initial peers. It returns peers only if this very data
+// directory was chosen: an initial voter that has lost its disk must not bootstrap again.
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
 	if r.founds() {
@@ -121,10 +128,10 @@ func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	return peers, r.settled()
 }
 
-// Origin returns that of the group on which the seeds have settled; 0: they have not said.
+// Origin returns the origin of the group that the seeds have agreed on, or 0 if it is not known.
 func (a *Agent) Origin() uint32 { return a.record.Origin }
 
-// Waiting says what keeps this machine out of its group, as far as the agent knows; empty: nothing.
+// Waiting returns why this machine is not in its group yet, or "" if the agent knows no reason.
 func (a *Agent) Waiting() string {
 	switch {
 	case !a.record.settled():
@@ -144,10 +151,10 @@ func (a *Agent) Waiting() string {
 	return ""
 }
 
-// Observe tells the agent how the member is doing.
+// Observe passes the member's current status to the agent.
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
-	// A member that runs without the agent's word had a log before it had an agent.
+	// If the member runs although the record is not settled, it had a log before the agent was introduced.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
 	if r := a.recordWithIdentity(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
 		r.Copy != a.record.Copy {
@@ -159,8 +166,8 @@ func (a *Agent) Observe(m Member) error {
 	return err
 }
 
-// recordWithIdentity returns the record with the identity that the member's log has. A member forgets at
-// a restart what is committed, so the record keeps whether the life is.
+// recordWithIdentity returns the record, updated with the origin and life ID from the member's log. A member forgets
+// its commit index at a restart, so the record remembers whether the life ID is committed.
 func (a *Agent) recordWithIdentity() Record {
 	r := a.record
 	if m := a.member; m != nil {
@@ -174,7 +181,7 @@ func (a *Agent) recordWithIdentity() Record {
 	return r
 }
 
-// learn records the outcome of the founding, which is final.
+// learn stores the outcome of the bootstrap, which is final.
 func (a *Agent) learn(told *Record) error {
 	switch r := &a.record; {
 	case told.Exists && !r.Exists:
@@ -201,7 +208,8 @@ func (a *Agent) card() Card {
 	if m := a.member; m != nil {
 		conf := &m.Configuration
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
-		// A member that was imported has no life until it has led, and not every leader reads origins.
+		// An imported member has no life ID until it has led, and not every leader checks origins, so it must not
+		// apply.
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
@@ -218,7 +226,7 @@ func (a *Agent) Idle() bool {
 	return m != nil && m.Leader.ID != "" && !a.leads() && a.listed(a.o.Self)
 }
 
-// listed reports whether the group has that member, at that address.
+// listed reports whether the member's configuration contains p with the same address.
 func (a *Agent) listed(p raft.Peer) bool {
 	if a.member == nil {
 		return false
@@ -227,7 +235,7 @@ func (a *Agent) listed(p raft.Peer) bool {
 	return listed.Addr == p.Addr
 }
 
-// Begin begins a round, and returns what to send where. The host sets the card's To.
+// Begin begins a round, and returns the card and the addresses to send it to. The caller sets the card's To field.
 func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.round++
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
@@ -241,9 +249,9 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	return c, slices.Compact(to)
 }
 
-// recipients returns whom to greet. A leader greets the seeds that it does not hear: they may be
-// empty, and about to found a group. A member without a leader may have been removed, and asks
-// everybody it knows of.
+// recipients returns the addresses to call in this round. A leader calls the seeds that it does not hear, because they
+// may be empty and about to bootstrap a group. A member without a leader may have been removed, so it calls every
+// address that it knows.
 func (a *Agent) recipients() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.extraAddrs)
 	switch {
@@ -277,7 +285,8 @@ func (a *Agent) hears(addr string) bool {
 // End ends a round with the replies, by the address that was called. It reports whether the next
 // round should begin without a pause.
 func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
-	// If the replies are of several groups, the first decides: a seed, and best one with a leader.
+	// If replies come from several groups, the first one wins. Sort seeds first, and among them those that know a
+	// leader.
 	addrs := slices.Sorted(maps.Keys(replies))
 	rank := func(addr string) int {
 		if !slices.Contains(a.seeds, addr) {
@@ -320,16 +329,16 @@ func (a *Agent) callNextRound(addr string) {
 	}
 }
 
-// isSeedOf reports whether a caller has the same list of seeds, and has dialed one of them. Equal
-// names prove nothing, because each deployment may resolve them in its own way. For that reason
-// even such a caller is only called back.
+// isSeedOf reports whether a caller has the same list of seeds, and has dialed one of them. Equal host names prove
+// nothing, because each deployment may resolve them differently. So even such a caller is not trusted, only called
+// back.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
 		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
 }
 
-// Answer returns the reply to the card of a machine that the application admits. If this member
-// has admitted it as the leader, the machine applies to be added.
+// Answer returns the reply to the card of a machine that the application admits. applies is true if this member
+// admitted the machine as leader, which makes the machine an applicant for membership.
 func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
@@ -354,7 +363,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
-		_ = a.saveMembership(a.departuresOf(&c), 0) // a full disk must not keep the reply back
+		_ = a.saveMembership(a.departuresOf(&c), 0) // reply even if the disk is full
 	}
 	reply := a.card()
 	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
@@ -366,9 +375,9 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	return reply, err
 }
 
-// shouldMeet reports whether a caller should call another one. A machine that has the order to
-// found the group need not be a seed, and chooses the founders among those that call it. Members
-// without a leader may know only each other's former addresses.
+// shouldMeet reports whether the caller c should be told to call other. A machine that was ordered to bootstrap need
+// not be a seed, and chooses the initial voters among its callers. Members without a leader may know only each other's
+// former addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
 	if !a.record.settled() {
 		return other.Ordered && a.matches(c) && a.matches(other)
@@ -377,7 +386,7 @@ func (a *Agent) shouldMeet(c, other *Card) bool {
 	return lost(c) && lost(other) && c.ID != other.ID && !c.otherGroup(&other.Record)
 }
 
-// Applicants returns the machines that ask to be in the group at their address, the oldest first.
+// Applicants returns the machines that ask to be added to the group, oldest first.
 func (a *Agent) Applicants() (list []raft.Peer) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.listed(c.Peer()) })
 	for i := range a.callers {
@@ -388,7 +397,7 @@ func (a *Agent) Applicants() (list []raft.Peer) {
 	return list
 }
 
-// Dismiss forgets applicants after a change, which the agent has observed. One that asks again goes
+// Dismiss forgets applicants after a membership change. Call [Agent.Observe] first. An applicant that asks again goes
 // to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
 	for i := range a.callers {

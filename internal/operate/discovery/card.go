@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Founder is one of the first voters, with the directory that it had when it was proposed.
+// Founder is an initial voter. Dir identifies the data directory that it had when it was proposed.
 type Founder struct {
 	ID   raft.PeerID `json:"id"`
 	Addr string      `json:"addr"`
@@ -32,7 +32,8 @@ func (f Founder) peer() raft.Peer {
 	return raft.Peer{ID: f.ID, Addr: f.Addr}
 }
 
-// Ballot numbers an attempt to choose the founders. The proposer's directory makes it unique.
+// Ballot is the Paxos ballot of an attempt to choose the initial voters. The proposer's data directory ID makes it
+// unique.
 type Ballot struct {
 	N   uint64 `json:"n"`
 	Dir uint64 `json:"dir"`
@@ -45,29 +46,30 @@ func (b Ballot) compare(c Ballot) int {
 // Record is what a machine keeps on disk.
 type Record struct {
 	ID  raft.PeerID `json:"id"`
-	Dir uint64      `json:"dir"` // drawn with the first record
+	Dir uint64      `json:"dir"` // a random ID of the data directory, chosen with the first record
 
 	Promised Ballot    `json:"promised,omitzero"`
 	Accepted Ballot    `json:"accepted,omitzero"`
-	Value    []Founder `json:"value,omitempty"` // of Accepted
+	Value    []Founder `json:"value,omitempty"` // the proposal of the ballot Accepted
 
-	Chosen []Founder `json:"chosen,omitempty"` // until the group exists
+	Chosen []Founder `json:"chosen,omitempty"` // the initial voters; cleared once Exists is set
 	Exists bool      `json:"exists,omitempty"` // the group has committed an entry
 
-	// These tell the group from others of the same name; 0: not known. See [raft.Configuration].
+	// Origin and Life distinguish the group from others of the same name. They are 0 if unknown. See
+	// [raft.Configuration].
 	Origin uint32 `json:"origin,omitempty"`
-	Life   uint64 `json:"life,omitempty"` // once this machine's member knows that it is committed
+	Life   uint64 `json:"life,omitempty"` // set once the member knows that it is committed
 
-	Copy bool `json:"copy,omitempty"` // see moves.go
+	Copy bool `json:"copy,omitempty"` // this data directory is a copy of another member's; see moves.go
 
-	// See removal.go.
-	Joined raft.Index  `json:"joined,omitempty"` // a committed configuration that lists this machine
+	// Joined and Dead decide whether a removed machine may rejoin. See removal.go.
+	Joined raft.Index  `json:"joined,omitempty"` // the index of a committed configuration that lists this machine
 	Dead   []Departure `json:"dead,omitempty"`   // the newest first
 }
 
 func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
 
-// founds reports whether this very directory is one of the chosen founders.
+// founds reports whether this very data directory belongs to one of the chosen initial voters.
 func (r *Record) founds() bool {
 	own := func(f Founder) bool { return f.ID == r.ID && f.Dir == r.Dir }
 	return slices.ContainsFunc(r.Chosen, own)
@@ -85,27 +87,28 @@ type Card struct {
 	Addr    string `json:"addr"`
 	Witness bool   `json:"witness,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
-	// A machine that founds a group only on an order says Awaits instead of Expect, until it has one.
+	// Awaits replaces Expect while a machine waits for an operator's order to bootstrap.
 	Awaits  int  `json:"awaits,omitempty"`
 	Ordered bool `json:"ordered,omitempty"`
 
 	Terms uint32 `json:"terms,omitempty"`
-	To    string `json:"to,omitempty"` // of a request: the address that was dialed
+	To    string `json:"to,omitempty"` // in a request, the address that was dialed
 
-	Running bool   `json:"running,omitempty"` // its member has started, and may be added
-	Leaving bool   `json:"leaving,omitempty"` // see removal.go
+	Running bool   `json:"running,omitempty"` // the member has started, and may be added
+	Leaving bool   `json:"leaving,omitempty"` // the member asks to be removed
 	HasLog  bool   `json:"has_log,omitempty"`
-	Leader  string `json:"leader,omitempty"` // an address
-	Misses  string `json:"misses,omitempty"` // see handover.go
+	Leader  string `json:"leader,omitempty"` // the leader's address
+	Misses  string `json:"misses,omitempty"` // the address of a leader that the sender can't reach
 
-	Call []string `json:"call,omitempty"` // of a reply: callers that this caller should meet
+	Call []string `json:"call,omitempty"` // in a reply, further addresses that the caller should call
 
-	// A leader's reply says what has become of the caller.
-	Lists    raft.Index `json:"lists,omitempty"` // this committed configuration has it
+	// Lists and StaysOut are set in a leader's reply. Lists is the index of a committed configuration that contains the
+	// caller. StaysOut is true if the caller was removed, and won't be added again.
+	Lists    raft.Index `json:"lists,omitempty"`
 	StaysOut bool       `json:"stays_out,omitempty"`
 
-	Ballot   Ballot    `json:"ballot,omitzero"`    // asks for a promise
-	Proposal []Founder `json:"proposal,omitempty"` // asks to accept this under Ballot
+	Ballot   Ballot    `json:"ballot,omitzero"`    // requests a Paxos promise
+	Proposal []Founder `json:"proposal,omitempty"` // requests that these initial voters be accepted under Ballot
 }
 
 // Peer returns the sender.
@@ -123,8 +126,8 @@ func (c Card) hasWitness() bool {
 
 const headBytes = 14
 
-// head gives the version 2 to whatever names a witness. Earlier releases refuse that. They would
-// ignore the field, and add the witness as a full member, or propose it as one.
+// head returns the magic, version and checksum that precede body. Anything that names a witness gets version 2, which
+// earlier releases reject. Otherwise they would ignore the field, and add or propose the witness as a full member.
 func head(body []byte, hasWitness bool) []byte {
 	version := 1
 	if hasWitness {

@@ -6,34 +6,34 @@ import (
 	"slices"
 )
 
-// attempt is this machine's effort to have a list of founders chosen, by single-decree Paxos. The
-// seeds are the acceptors. A round without a ballot only asks who is there, one with a ballot
-// collects promises, and one with a proposal collects acceptances.
+// attempt is this machine's attempt to get the initial voters chosen by single-decree Paxos, with the seeds as
+// acceptors. A round without a ballot only finds out who is there. A round with a ballot is the prepare phase, and one
+// with a proposal is the accept phase.
 type attempt struct {
-	wait     int // rounds with a quorum before the next ballot
+	wait     int // how many rounds with a quorum must pass before the next ballot
 	ballot   Ballot
 	proposal []Founder
 }
 
-// Order says whether an operator wants the group founded now. The order is never stored, so it
-// can't found a second group later.
+// Order sets whether an operator wants the group bootstrapped now. The order is never stored, so it can't bootstrap a
+// second group later.
 func (a *Agent) Order(given bool) { a.ordered = given }
 
-// awaitsOrder reports whether this machine may not propose founders for now.
+// awaitsOrder reports whether this machine must wait for an operator's order before it proposes initial voters.
 func (a *Agent) awaitsOrder() bool { return a.o.Manual && !a.ordered }
 
-// matches reports whether both machines would found the same kind of group.
+// matches reports whether this machine and the sender of c have the same bootstrap settings.
 func (a *Agent) matches(c *Card) bool {
 	return a.o.Expect > 0 && cmp.Or(c.Expect, c.Awaits) == a.o.Expect && c.Terms == a.o.Terms
 }
 
-// agrees reports whether both machines take part in a founding, under the same rules. An order to
-// one of them holds for both.
+// agrees reports whether this machine and the sender of c both take part in a bootstrap, with the same settings. An
+// order to either machine applies to both.
 func (a *Agent) agrees(c *Card) bool {
 	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
 }
 
-// vote is the acceptor's part. Its card shows the result.
+// vote implements the Paxos acceptor. The reply card carries the result.
 func (a *Agent) vote(c *Card) error {
 	r := a.record
 	if r.settled() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
@@ -52,7 +52,7 @@ func (a *Agent) quorum() int {
 	return len(a.seeds)/2 + 1
 }
 
-// advance is the proposer's part. It reports whether the attempt has entered its next phase.
+// advance implements the Paxos proposer. It reports whether the attempt has entered its next phase.
 func (a *Agent) advance(replies map[string]Card) (bool, error) {
 	if a.awaitsOrder() && a.o.Expect > 0 {
 		a.attempt = attempt{wait: bootstrapWaitRounds}
@@ -74,13 +74,13 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 	case t.ballot.N == 0:
 		return a.prepare(votes)
 	case lost || len(founders) < a.o.Expect:
-		*t = attempt{wait: a.rand.IntN(bootstrapWaitRounds)} // so that rivals fall out of step
+		*t = attempt{wait: a.rand.IntN(bootstrapWaitRounds)} // random backoff for competing proposers
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]
-		slices.SortFunc(t.proposal, byID) // as the member does, before it derives the origin
+		slices.SortFunc(t.proposal, byID) // the member sorts the same way before it derives the origin
 		latest := slices.MaxFunc(votes, func(x, y Card) int { return x.Accepted.compare(y.Accepted) })
-		if len(latest.Value) > 0 { // it may have been chosen
+		if len(latest.Value) > 0 { // an accepted value may have been chosen already
 			t.proposal = latest.Value
 		}
 		return true, nil
@@ -95,7 +95,7 @@ func (t *attempt) grantedBy(c *Card) bool {
 	return t.ballot.N == 0 || c.Promised == t.ballot
 }
 
-// prepare takes a ballot once the wait is over. It is saved first, so that none is used twice.
+// prepare picks a new ballot once the wait is over. It saves the ballot first, so that no ballot is used twice.
 func (a *Agent) prepare(votes []Card) (bool, error) {
 	a.waiting = "enough machines are there: they found the group unless an existing one speaks up"
 	if a.attempt.wait--; a.attempt.wait >= 0 {
@@ -113,11 +113,11 @@ func (a *Agent) prepare(votes []Card) (bool, error) {
 	return true, nil
 }
 
-// founders returns the machines that could found the group, in the order of their ids. The last may
-// be a witness, if two full members come before it.
+// founders returns the candidates for initial voters, sorted by ID. One witness may follow at the end, if there are at
+// least two full members.
 func (a *Agent) founders() []Founder {
 	list := []Founder{new(a.card()).founder()}
-	for _, c := range slices.Backward(a.callers) { // the newest one has the address now
+	for _, c := range slices.Backward(a.callers) { // if callers share an address, the newest wins
 		clashes := func(f Founder) bool { return f.ID == c.ID || f.Addr == c.Addr }
 		if a.agrees(&c.Card) && !c.settled() && !slices.ContainsFunc(list, clashes) {
 			list = append(list, c.founder())

@@ -5,15 +5,14 @@ import (
 	"slices"
 )
 
-// Only a leader can add a machine, so one link that is cut can keep it out for good. A machine that
-// can't do without the leader therefore tells the others whom it misses, and they may have another
-// voter lead.
+// Only a leader can add a machine, so a single broken link can keep the machine out forever. A machine that needs the
+// leader therefore tells the others which leader it can't reach, so that they can transfer leadership to another voter.
 
-// missedRounds is for how long a machine must have missed a leader that others follow.
+// missedRounds is how long a leader must be unreachable before a machine reports that.
 const missedRounds = RoundsPerTimeout
 
-// noteMissed looks at the replies of a round. A leader that answers is missed if it has added the
-// member, which still does not hear it.
+// noteMissed updates missedLeader from the replies of a round. A leader that replies also counts as missed if it has
+// added the member, but the member still does not hear it.
 func (a *Agent) noteMissed(replies map[string]Card) {
 	var leader string
 	if m := a.member; m != nil && m.NeedsLeader && !a.leads() && !a.keptOut {

@@ -6,9 +6,9 @@ import "github.com/jraft-go/jraft/raft"
 // only passes the address on: the core tries it while it misses that member, and the leader stores
 // it once the member has answered there.
 //
-// The caller may also be a copy of the member's directory, and in a partition each of the two could
-// complete a majority. So such a machine calls its listed address, too. If it is answered in its
-// own name, it is a copy, and offers itself no more.
+// The caller may also run on a copy of the member's data directory, and in a partition each of the two could complete a
+// majority. So such a machine also calls its own listed address. If the reply has its own ID, it is a copy, and stops
+// offering its address.
 
 // Hints returns the members that say they are at other addresses than the configuration has.
 func (a *Agent) Hints() (list []raft.Peer) {
@@ -30,8 +30,8 @@ func (a *Agent) Hints() (list []raft.Peer) {
 	return list
 }
 
-// noteOriginal looks at the reply from an address. It is this machine's own if the address is only
-// another name of this machine.
+// noteOriginal marks this data directory as a copy if another machine with the same ID replies from the member's listed
+// address. A reply with this machine's own address only means that addr is an alias.
 func (a *Agent) noteOriginal(addr string, c *Card) error {
 	r := a.record
 	twin := c.ID == r.ID && c.Addr != a.o.Self.Addr

@@ -9,16 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A machine that has been a member stays out once it is removed, unless the autopilot took it for
-// dead. So an operator's decision needs no record, and can't be lost. The exception has one: the
-// leader saves a [Departure] before it removes a member. Each follower exchanges cards with the
-// leader once per configuration, and both keep the departures of both. If those are lost all the
-// same, a machine stays out that could have returned.
+// A removed member is not added again, unless the autopilot removed it as dead. So an operator's removal needs no
+// record, and can't be lost. Before the autopilot removes a member, the leader saves a [Departure]. Each follower
+// exchanges cards with the leader once per configuration, and both merge their departures. If the departures are lost
+// anyway, a machine that could have returned stays out.
 
-// A member may also ask to be removed, in a card to the leader in each round. That is recorded like
-// a death, so the machine may return when it runs again.
+// A member may also ask to be removed, in the card that it sends to the leader in each round. That is recorded as a
+// Departure too, so the machine may return when it runs again.
 
-// Leave has the member ask for its removal from now on. It never applies again.
+// Leave makes the member request its removal from now on. It stops applying for membership.
 func (a *Agent) Leave() { a.leaving = true }
 
 // Leaves reports whether a member has lately asked to be removed.
@@ -27,7 +26,8 @@ func (a *Agent) Leaves(id raft.PeerID) bool {
 	return asked || id == a.o.Self.ID && a.leaving
 }
 
-// noteLeaving believes only a member at its listed address, and not a copy of it elsewhere.
+// noteLeaving records a request for removal. It accepts one only from the member's listed address, not from a copy
+// elsewhere.
 func (a *Agent) noteLeaving(c *Card) {
 	switch {
 	case !a.listed(c.Peer()):
@@ -40,16 +40,16 @@ func (a *Agent) noteLeaving(c *Card) {
 	}
 }
 
-// Departure says that the autopilot took a member of the configuration at Index for dead.
+// Departure records that the autopilot removed a dead or leaving member from the configuration at Index.
 type Departure struct {
 	ID    raft.PeerID `json:"id"`
 	Index raft.Index  `json:"index"`
 }
 
-// maxDepartures bounds a record. The oldest are forgotten.
+// maxDepartures limits the departures in a record. The oldest are dropped.
 const maxDepartures = 128
 
-// NoteDead must succeed before a leader removes members of the configuration at an index.
+// NoteDead saves departures for members of the configuration at index. It must succeed before the leader removes them.
 func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	var list []Departure
 	for _, p := range dead {
@@ -58,7 +58,7 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	return a.saveMembership(list, 0)
 }
 
-// saveMembership adds to the record departures, and a configuration that lists this machine.
+// saveMembership merges departures into the record, raises its Joined index to joined, and saves it if it has changed.
 func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	r := a.record
 	r.Joined, r.Dead = max(r.Joined, joined), nil
@@ -78,7 +78,7 @@ func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	return a.save(r)
 }
 
-// departuresOf returns those of a card, if its indexes are of this machine's log.
+// departuresOf returns the departures in c, or nil if c has another life ID, so that its indexes refer to another log.
 func (a *Agent) departuresOf(c *Card) []Departure {
 	if c.Life != a.record.Life {
 		return nil
@@ -86,8 +86,8 @@ func (a *Agent) departuresOf(c *Card) []Departure {
 	return c.Dead
 }
 
-// listing returns the index of the configuration if this member leads, and knows for sure that it
-// lists a peer; otherwise 0.
+// listing returns the index of the configuration if this member leads, and the configuration is committed, is not
+// joint, and contains id. Otherwise it returns 0.
 func (a *Agent) listing(id raft.PeerID) raft.Index {
 	if !a.leads() {
 		return 0
@@ -99,8 +99,8 @@ func (a *Agent) listing(id raft.PeerID) raft.Index {
 	return conf.Index
 }
 
-// ownListing returns an index for the record's Joined that needs no leader's reply, or 0. A member
-// that finds its removal in its log has been listed, even if no reply has said so yet.
+// ownListing returns a value for Record.Joined that needs no reply from a leader, or 0. A member that finds its own
+// removal in its log must have been a member before.
 func (a *Agent) ownListing() raft.Index {
 	if _, member := a.member.Configuration.Peer(a.o.Self.ID); !member && a.member.Removed {
 		return 1

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 )
 
-// WhyGivenUp tells the operator of a member that has missed a recovery of its group what to do;
-// empty: it knows of none.
+// WhyGivenUp returns advice for the operator of a member that a forced recovery has excluded. It returns "" if the
+// member knows of no such recovery.
 func WhyGivenUp(s *core.Status) string {
 	switch {
 	case s.GivenUp:

@@ -6,7 +6,7 @@ import "github.com/jraft-go/jraft/raft"
 type Headcount struct {
 	Voters  int
 	Up      int
-	MayLead int // of those that are up
+	MayLead int // the voters that are up, and whose priority lets them lead
 }
 
 // Add counts a voter.

@@ -1,6 +1,6 @@
-// Package health gives the one verdict on a member and its group that node.Health, the admin API,
-// raftctl, the metrics and the alerts show. It is a pure function of what the core has seen, so the
-// simulator holds the same verdict against the truth.
+// Package health computes the health verdict on a member and its group that node.Health, the admin API, raftctl, the
+// metrics and the alerts show. The verdict is a pure function of the core's observations, so the simulator can check
+// the same verdict against what really happened.
 //
 // A member is healthy once it was seen to make progress. The absence of errors is not enough: a
 // member about which nothing is known yet is unconfirmed, and does not count.
@@ -20,24 +20,24 @@ import (
 // problem.
 const Patience = 5
 
-// Facts is what a verdict rests on.
+// Facts is the input for a health verdict.
 type Facts struct {
 	ID              raft.PeerID
 	ElectionTimeout time.Duration
 	Status          *core.Status
 	Seen            *core.Observations
 
-	// What only the host knows. All of it may be zero.
-	Age                time.Duration // of Status and Seen
-	HostStalled        time.Duration // for how long, if the shards or the disk of its Host are
+	// The remaining fields come from outside the core. Each may be zero.
+	Age                time.Duration // how old Status and Seen are
+	HostStalled        time.Duration // how long the Host's shards or disk have been stalled
 	Stopped            bool
 	Fault              error
 	WhyNoLeader        string
 	Unreachable        map[raft.PeerID]error
 	ListenerError      error
-	SaveError          error         // of the last attempt to take a snapshot
-	UnsavedFor         time.Duration // since the first failure in a row, by then
-	CertificateExpires time.Time     // if soon
+	SaveError          error         // the error of the last attempt to take a snapshot
+	UnsavedFor         time.Duration // how long snapshots had been failing at that attempt
+	CertificateExpires time.Time     // zero unless the certificate expires soon
 	Now                time.Time
 }
 
@@ -85,16 +85,17 @@ const (
 	NoSnapshot = "no-snapshot"
 )
 
-// judge is a verdict in the making.
+// judge holds the state for computing a Verdict.
 type judge struct {
 	*Facts
 	Verdict
 	patience time.Duration
-	// Age is one of these. The facts of a sleeping member hold until it is given a turn.
+	// Facts.Age counts as slept if the member is quiescent or relies on Host heartbeats, because its facts then stay
+	// valid until its next turn. Otherwise Age counts as overdue.
 	overdue, slept time.Duration
 	// notStoring are the members whose logs don't help to commit a command.
 	notStoring []raft.PeerID
-	// witnessFull: the leader refuses commands, because the witness has reached its limit.
+	// witnessFull is true if the leader rejects commands because the witness has reached its log limit.
 	witnessFull bool
 }
 
@@ -185,7 +186,7 @@ func (j *judge) judgeGroup() {
 	}
 }
 
-// whyNoCommit returns why a command that the leader gets now would have no result; empty: it would.
+// whyNoCommit returns why a command sent to the leader now would not complete, or "" if it would.
 func (j *judge) whyNoCommit() string {
 	s := j.Status
 	stores := func(id raft.PeerID) bool { return !slices.Contains(j.notStoring, id) }
@@ -216,27 +217,27 @@ func (j *judge) spare(voters []raft.Peer) int {
 	return max(h.Spare(), 0)
 }
 
-// Healthy reports whether a leader has seen a member do its part.
+// Healthy reports whether the leader has seen the member work, and knows of no problem that impairs it.
 func (v *Verdict) Healthy(id raft.PeerID) bool {
 	return !v.impaired(id) && !slices.Contains(v.Unconfirmed, id)
 }
 
-// impaired reports whether a problem keeps a member from doing its part now. A certificate or a
-// stranger that does so shows as another problem, too. A full witness waits for another member.
+// impaired reports whether a problem keeps a member from working now. Certificate and Mismatched don't count, because
+// they cause another problem too if they have that effect. WitnessFull is the fault of another member.
 func (v *Verdict) impaired(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
 		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched && f.Kind != WitnessFull
 	})
 }
 
-// confirm lists a member as unconfirmed unless it was seen to work, or not to.
+// confirm lists a member as unconfirmed, unless it was seen to work or is known to be impaired.
 func (j *judge) confirm(id raft.PeerID, seen bool) {
 	if !seen && !j.impaired(id) {
 		j.Unconfirmed = append(j.Unconfirmed, id)
 	}
 }
 
-// rounded returns d as people want to read it.
+// rounded rounds d for display.
 func rounded(d time.Duration) time.Duration {
 	if d < time.Second {
 		return d.Round(time.Millisecond)

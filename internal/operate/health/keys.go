@@ -11,8 +11,8 @@ const (
 	KeysFull = "keys-full"
 )
 
-// OfKeys returns the warning about a table of idempotency keys, if there is one. The table is
-// nearly full until high, and full until full.
+// OfKeys returns the warning about a table of idempotency keys, if any. The table is nearly full until the time high,
+// and full until the time full.
 func OfKeys(limit uint64, high, full, now time.Time) []Finding {
 	const advice = "raise the number in typed.KeyLimits, or shorten the time"
 	switch {

@@ -5,7 +5,7 @@ import "github.com/jraft-go/jraft/raft"
 // LossyState is the kind of warning about a part of a state that its snapshots don't hold.
 const LossyState = "lossy-state"
 
-// OfLosses returns a warning for each such part of a member's state.
+// OfLosses returns a LossyState warning for each part of a member's state that its snapshots omit.
 func OfLosses(member raft.PeerID, losses []string) (all []Finding) {
 	for _, loss := range losses {
 		all = append(all, Finding{Member: member, Kind: LossyState,

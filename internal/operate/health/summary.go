@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The states of a group are its verdict in one word. They are documented at node.GroupState, and
-// never change. Unstarted is a kind of finding, too.
+// The states of a group summarize its verdict in one word. They are documented at node.GroupState, and never change.
+// Unstarted is also a kind of finding.
 const (
 	OK          = "ok"
 	Unconfirmed = "unconfirmed"
@@ -35,7 +35,7 @@ func CheckStates(names []string) error {
 // StateWith returns the state of a group that has a problem of this kind, and none worse.
 func StateWith(kind string) string {
 	switch kind {
-	case Failed, NoLeader, Blocked, LacksState: // a verdict has these only about its own member
+	case Failed, NoLeader, Blocked, LacksState: // a verdict reports these kinds only for its own member
 		return Unavailable
 	case Stopped, Unstarted:
 		return Unstarted
@@ -68,7 +68,7 @@ const maxExamples = 5
 type Summary struct {
 	Finding
 	Groups   int
-	Examples []raft.GroupID // the first by id
+	Examples []raft.GroupID // the lowest group IDs
 }
 
 // String returns the summary in one line.
@@ -80,7 +80,7 @@ func (s Summary) String() string {
 	return text + s.Text
 }
 
-// Some names the first of n groups.
+// Some describes n groups by their count and the first few names, as in "7 groups (a, b, c, d, e, ...)".
 func Some(first []raft.GroupID, n int) string {
 	var names []string
 	for _, g := range first[:min(len(first), maxExamples)] {
@@ -104,7 +104,8 @@ type tallied struct {
 	last raft.GroupID
 }
 
-// Add counts a finding. Those of one group must be added in a row; it counts once for each kind.
+// Add counts a finding of the group g, at most once per member and kind. All findings of a group must be added
+// consecutively.
 func (t *Tally) Add(g raft.GroupID, f Finding) {
 	if t.by == nil {
 		t.by = map[Finding]*tallied{}

@@ -16,8 +16,8 @@ const (
 	WrongKind   = "wrong-kind"
 )
 
-// WitnessLog returns the witness that a member knows about, and what that keeps: the member itself,
-// or the voter that has told this leader. The id is empty if there is none.
+// WitnessLog returns the ID and log size of the witness: either this member, or a voter that has reported to this
+// leader. The ID is empty if there is no such witness.
 func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessLog) {
 	if s.Witness.Limit > 0 {
 		return self, s.Witness
@@ -50,14 +50,14 @@ func (j *judge) judgeWitness() {
 	}
 }
 
-// hears reports whether what a member has said is recent enough for the leader to act on it.
+// hears reports whether the leader has heard from the member within the last election timeout.
 func (j *judge) hears(id raft.PeerID) bool {
 	for i := range j.Status.Peers {
 		if p := &j.Status.Peers[i]; p.ID == id {
 			return p.LastHeard < j.ElectionTimeout
 		}
 	}
-	return true // it is this member
+	return true // id is this member
 }
 
 // awaitedVoters names the full voters that lack committed entries. Only a leader knows them.
@@ -82,7 +82,7 @@ func (j *judge) awaitedVoters() string {
 	return strings.Join(failing, " or ")
 }
 
-// Size returns a number of bytes as people want to read it.
+// Size formats a number of bytes for display.
 func Size(bytes int64) string {
 	switch {
 	case bytes >= 1<<30:

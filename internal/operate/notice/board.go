@@ -1,9 +1,9 @@
-// Package notice holds what operators have decided about a cluster of Hosts: which processes are
-// drained, and which groups are deleted.
+// Package notice stores operators' decisions about a cluster of Hosts. A notice is a record that a process is drained,
+// or that a group is deleted.
 //
-// Such a decision can't be stored only where it takes effect. That process may be down, and that
-// group is about to end. So every Host keeps a [Board] of all notices, and boards are merged.
-// Merging gives the same result in any order, so a late or repeated copy does no harm.
+// Such a decision can't be stored only where it takes effect, because the process may be down, and the group is about
+// to be deleted. So every Host keeps a [Board] of all notices, and boards are merged. Merging gives the same result in
+// any order, so a late or repeated copy does no harm.
 package notice
 
 import (
@@ -21,45 +21,44 @@ type State string
 // The states of a process. They are stored.
 const (
 	Active  State = "active"
-	Drained State = "drained" // it takes no replicas until a later notice makes it active
-	Retired State = "retired" // it never takes replicas again
+	Drained State = "drained" // takes no replicas until it is made active again
+	Retired State = "retired" // never takes replicas again
 )
 
-// states is sorted by which one wins if two notices have the same Seq.
+// states lists the states by rising precedence, which decides between two records with the same Seq.
 var states = []State{Active, Drained, Retired}
 
-// Process is the notice about a process.
+// Process is the drain record of a process.
 type Process struct {
 	ID    raft.PeerID `json:"id"`
 	State State       `json:"state"`
 	Seq   uint64      `json:"seq"` // see [Board.Next]
 }
 
-// Deletion says that one life of a group has ended. A new group of that name has another life.
+// Deletion records that the group with this name and life ID was deleted. A new group of that name has another life ID.
 type Deletion struct {
 	Group raft.GroupID `json:"group"`
 	Life  uint64       `json:"life,string"`
 	Seq   uint64       `json:"seq"`
 }
 
-// NoLife stands for the life of a group that has none, or whose life nobody knows any more. No
-// group draws it.
+// NoLife is the placeholder for a life ID that is missing or no longer known. No group is ever assigned this value.
 const NoLife = 1
 
-// Board is a set of notices. The methods that look for one need the result of [Board.Merge], which
-// is sorted. None changes its receiver.
+// Board is a set of drain and deletion records. Its lookup methods need a sorted board, as [Board.Merge] returns. No
+// method modifies its receiver.
 type Board struct {
 	Processes []Process  `json:"processes,omitempty"`
 	Deletions []Deletion `json:"deletions,omitempty"`
 }
 
-// A board keeps the newest notices of each kind. The limits are part of the format: Hosts that
-// forget differently would never agree.
+// A board keeps only the newest records of each kind. The limits are part of the format, because Hosts with different
+// limits would never converge.
 const (
 	MaxProcesses = 4096
 	MaxDeletions = 10_000
 
-	maxSeq = 1 << 53 // every reader of JSON can tell such numbers apart
+	maxSeq = 1 << 53 // larger integers lose precision in some JSON readers
 )
 
 // Empty reports whether there is no notice.
@@ -84,7 +83,7 @@ func (b Board) State(id raft.PeerID) State {
 	return Active
 }
 
-// Deletion returns the notice that has deleted a life of a group.
+// Deletion returns the deletion record for a group and life ID.
 func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	at, found := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g, Life: life}, byLife)
 	if !found {
@@ -93,7 +92,7 @@ func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	return b.Deletions[at], true
 }
 
-// Deleted reports whether a life of a group is deleted.
+// Deleted reports whether the group with this life ID was deleted.
 func (b Board) Deleted(g raft.GroupID, life uint64) bool {
 	_, found := b.Deletion(g, life)
 	return found
@@ -105,7 +104,7 @@ func (b Board) Names(g raft.GroupID) bool {
 	return at < len(b.Deletions) && b.Deletions[at].Group == g
 }
 
-// Lives returns the deleted lives of a name.
+// Lives returns the life IDs of the deleted groups with this name.
 func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 	at, _ := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g}, byLife)
 	for ; at < len(b.Deletions) && b.Deletions[at].Group == g; at++ {
@@ -114,8 +113,8 @@ func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 	return lives
 }
 
-// Merge returns the notices of both boards. Of two about the same thing the newer one counts,
-// except that nothing ends a retirement.
+// Merge returns the union of both boards. Of two records about the same process or life ID, the newer wins, except that
+// a retirement is permanent.
 func (b Board) Merge(other Board) Board {
 	return Board{
 		Processes: merge(b.Processes, other.Processes, byID, byPrecedence, MaxProcesses),
@@ -161,7 +160,7 @@ func byLife(a, b Deletion) int {
 
 func bySeq(a, b Deletion) int { return cmp.Compare(a.Seq, b.Seq) }
 
-// byPrecedence sorts the notice that counts more last.
+// byPrecedence orders two records of a process so that the winner comes last.
 func byPrecedence(a, b Process) int {
 	strictness := slices.Index(states, a.State) - slices.Index(states, b.State)
 	if strictness != 0 && (a.State == Retired || b.State == Retired) {
@@ -170,7 +169,8 @@ func byPrecedence(a, b Process) int {
 	return cmp.Or(cmp.Compare(a.Seq, b.Seq), strictness)
 }
 
-// merge keeps the weightiest notice of each key, and of those the weightiest up to a limit.
+// merge keeps the record with the highest weight for each key. If more than limit remain, it drops those with the
+// lowest weight.
 func merge[T any](a, b []T, key, weight func(a, b T) int, limit int) []T {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b T) int { return cmp.Or(key(a, b), weight(b, a)) })

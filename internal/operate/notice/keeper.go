@@ -8,30 +8,31 @@ import (
 
 // Keeper is what package admin needs of a node.Host, beyond what applications may call.
 type Keeper interface {
-	// Board returns the notices that the Host has stored.
+	// Board returns the drain and deletion records that the Host has stored.
 	Board() Board
-	// Post merges notices into the Host's board, durably, and deletes the replicas that they end. It
-	// does not wait long for those.
+	// Post durably merges b into the Host's board, and deletes the replicas of deleted groups. It waits only briefly
+	// for those deletions.
 	Post(ctx context.Context, b Board) error
 	// MaxGroups returns HostOptions.MaxGroups.
 	MaxGroups() int
 	// Changes returns a number that rises when a replica is started, ends or is removed, and with
 	// each of its events other than a snapshot. It looks at no group, so it may be polled.
 	Changes() uint64
-	// Life returns the life of a stored replica, if that is known without reading a snapshot; else 0.
+	// Life returns the life ID of a stored replica, or 0 if it is not known without reading a snapshot.
 	Life(g raft.GroupID) uint64
-	// Trace returns the life of a stored replica, or else of one that has moved away; 0: it has none.
-	// Meanwhile a replica that does not run can't be started.
+	// Trace returns the life ID of a stored replica, or else of one that has moved away. life is 0 if the replica has
+	// none. During the call, a replica that does not run can't be started.
 	Trace(g raft.GroupID) (life uint64, found bool)
-	// Expect says which life a new replica is started for. It counts until the replica has one.
+	// Expect sets the life ID that a new replica is started for. It applies until the replica has learned its own.
 	Expect(g raft.GroupID, life uint64)
-	// Succeeds reports whether a replica belongs to a later group than a deleted life of its name.
+	// Succeeds reports whether the replica belongs to a newer group than the deleted one with this name and life ID.
 	Succeeds(g raft.GroupID, life uint64) bool
 	// Restored returns how many bytes of installed snapshots a replica's state machine has read.
 	Restored(g raft.GroupID) int64
 	// Copied returns how many bytes of snapshots the Host has received, for all groups.
 	Copied() int64
-	// OnDeletion sets what is called after a notice has deleted a replica, before the name is free.
+	// OnDeletion sets a function that is called after a deletion record has removed a replica, before its name can be
+	// reused.
 	OnDeletion(f func(raft.GroupID) error)
 }
 

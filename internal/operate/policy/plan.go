@@ -1,6 +1,5 @@
-// Package policy is the autopilot's judgment: [Policy.Plan] is a pure function from the leader's
-// view of its group to the next membership change. Package autopilot and the simulator carry it
-// out.
+// Package policy makes the autopilot's decisions: [Policy.Plan] is a pure function from the leader's view of its group
+// to the next membership change. Package autopilot and the simulator carry it out.
 package policy
 
 import (
@@ -18,38 +17,39 @@ type Policy struct {
 	Voters      int
 	StableAfter time.Duration
 	UnfitAfter  time.Duration // a voter that is not healthy for so long may lose its vote
-	DeadAfter   time.Duration // 0: nobody is taken for dead
+	DeadAfter   time.Duration // if 0, no member is ever considered dead
 }
 
 // Group is what a leader knows while it can commit, and no change is in progress.
 type Group struct {
-	Leader     raft.PeerID
-	Members    []Member
-	Applicants []raft.Peer // admitted, and not in the group at that address; the oldest first
+	Leader  raft.PeerID
+	Members []Member
+	// Applicants are the admitted machines that the group does not list at their address, oldest first.
+	Applicants []raft.Peer
 }
 
 // Member is one member of a [Group].
 type Member struct {
 	raft.Peer
-	FoundAt    string // where it answers, if not at Addr
+	FoundAt    string // the address at which the member answers, if it differs from Addr
 	Voter      bool
 	Zone       string
 	Rank       int
-	Ineligible bool          // it must not be promoted
-	Leaving    bool          // it has asked to be removed
-	HealthyFor time.Duration // 0: it is not healthy
-	AilingFor  time.Duration // 0: it is healthy
-	SilentFor  time.Duration // 0: it is heard
+	Ineligible bool          // the member must not be promoted
+	Leaving    bool          // the member has asked to be removed
+	HealthyFor time.Duration // 0 while the member is unhealthy
+	AilingFor  time.Duration // 0 while the member is healthy
+	SilentFor  time.Duration // 0 while the leader hears the member
 }
 
 // Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
 type Step struct {
 	Add, Move, Promote, Demote, Remove []raft.Peer
-	AddVoter                           []raft.Peer // they catch up first, which may take long
+	AddVoter                           []raft.Peer // these peers catch up first, which may take long
 	Why                                string
 }
 
-// Peers returns those that the step affects.
+// Peers returns the peers that the step affects.
 func (s *Step) Peers() []raft.Peer {
 	return slices.Concat(s.Add, s.AddVoter, s.Move, s.Promote, s.Demote, s.Remove)
 }
@@ -68,8 +68,8 @@ func (s Step) String() string {
 	return text[2:] + ": " + s.Why
 }
 
-// fewestVoters is where the removal of dead voters stops. Two voters tolerate no more failures than
-// three with a dead one, and that one may yet come back.
+// fewestVoters is the voter count at which the removal of dead voters stops. Two voters tolerate no more failures than
+// three of which one is dead, and the dead voter may still return.
 const fewestVoters = 3
 
 type planner struct {
@@ -105,13 +105,13 @@ func (p *planner) stable(m Member) bool { return m.HealthyFor > 0 && m.HealthyFo
 func (p *planner) dead(m Member) bool   { return p.DeadAfter > 0 && m.SilentFor >= p.DeadAfter }
 func (p *planner) gone(m Member) bool   { return m.Leaving || p.dead(m) }
 
-// unfit reports whether a member's vote is better held by another one, or by nobody. A leader that
-// is of no use makes way by itself first.
+// unfit reports whether a member has been unhealthy for so long that it should lose its vote. The leader is exempt,
+// because an unhealthy leader steps down by itself first.
 func (p *planner) unfit(m Member) bool {
 	return m.AilingFor > 0 && m.AilingFor >= p.UnfitAfter && m.ID != p.Leader
 }
 
-// allVotersStable reports whether changes that can wait may be made.
+// allVotersStable reports whether all voters are stable, which changes that are not urgent require.
 func (p *planner) allVotersStable() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
 
 // replace gives the vote of a dead or leaving member to a learner, in one change.
@@ -135,7 +135,7 @@ func (p *planner) replaceUnfit() (steps []Step) {
 	return steps
 }
 
-// demoteUnfit demotes unfit voters that no learner can relieve, if that makes the quorum smaller.
+// demoteUnfit demotes unfit voters that no learner can replace, if that makes the quorum smaller.
 func (p *planner) demoteUnfit() []Step {
 	unfit, need := filter(p.voters, p.unfit), 1+len(p.voters)%2
 	if len(unfit) < need || len(p.voters)-need < fewestVoters {
@@ -148,7 +148,7 @@ func (p *planner) demoteUnfit() []Step {
 	return []Step{s}
 }
 
-// grow goes to the next odd number of voters. An even one needs a larger quorum and gains nothing.
+// grow promotes learners up to the next odd number of voters. An even number needs a larger quorum and gains nothing.
 func (p *planner) grow() []Step {
 	need := 1 + len(p.voters)%2
 	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
@@ -171,8 +171,8 @@ func (p *planner) grow() []Step {
 	return []Step{best}
 }
 
-// updateAddresses stores the addresses at which members have been found. It takes all in one change, because
-// they may have each other's. An address that another member still has in the log must wait.
+// updateAddresses stores the new addresses of members. It changes all of them in one step, because members may have
+// swapped addresses. It skips an address that the configuration still lists for a member that does not move.
 func (p *planner) updateAddresses() []Step {
 	movers := filter(p.Members, func(m Member) bool {
 		return m.FoundAt != "" && m.FoundAt != m.Addr && m.SilentFor == 0
@@ -200,7 +200,7 @@ func (p *planner) updateAddresses() []Step {
 	return []Step{s}
 }
 
-// admit adds applicants. None takes the id of a member, or the address of one that is not dead.
+// admit adds applicants. An applicant can't take the ID of a member, or the address of a member that is not dead.
 func (p *planner) admit() (steps []Step) {
 	for _, a := range p.Applicants {
 		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
@@ -244,7 +244,8 @@ func (p *planner) shrink() (steps []Step) {
 	return steps
 }
 
-// swap moves a vote to a better place. Each swap lowers the cost, so they come to an end.
+// swap exchanges a voter for a learner with a better zone, priority or rank. Each swap lowers the cost, so swapping
+// terminates.
 func (p *planner) swap() (steps []Step) {
 	if !p.allVotersStable() {
 		return nil
@@ -267,8 +268,8 @@ func (p *planner) swap() (steps []Step) {
 	return steps
 }
 
-// waiting says why the group is not as it should be; empty: it is. It names no elapsed time, so the
-// text changes only when the reason does.
+// waiting returns why the group is not in its desired state, or "" if it is. The text contains no elapsed time, so it
+// changes only when the reason does.
 func (p *planner) waiting() string {
 	for _, m := range p.voters {
 		switch {

@@ -22,11 +22,11 @@ type Look struct {
 	Term          raft.Term
 	Configuration raft.Configuration
 	Verdict       health.Verdict
-	Moved         []raft.Peer // the members that answer at other addresses, with those
+	Moved         []raft.Peer // the members that answer at new addresses, with those addresses
 }
 
-// commitsChanges reports whether the member leads, and can commit a change. At the limit of a
-// witness it refuses only commands, and the missing voter must be replaced.
+// commitsChanges reports whether the member leads, and can commit a membership change. That includes a leader whose
+// witness is full: it rejects only commands, and must be able to replace the missing voter.
 func (l *Look) commitsChanges() bool {
 	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
 	v := &l.Verdict
@@ -34,8 +34,8 @@ func (l *Look) commitsChanges() bool {
 		v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full)
 }
 
-// Hindrance says why a leader makes no change when [Watch.See] allows none; empty: the member does
-// not lead.
+// Hindrance returns why a leader makes no change when [Watch.See] allows none. It returns "" if the member does not
+// lead.
 func (l *Look) Hindrance() string {
 	switch {
 	case !l.Verdict.Leads:
@@ -46,17 +46,17 @@ func (l *Look) Hindrance() string {
 	return "no change is made until the one in progress has ended"
 }
 
-// Watch measures for how long members have been healthy or silent. It counts looks instead of
-// reading a clock, so time in which the leader was frozen counts against nobody. It starts over in
-// each term, and whenever the leader can't commit: then the leader may be the one that is cut off.
+// Watch measures how long members have been healthy or silent. It counts calls of See instead of reading a clock, so a
+// frozen leader blames nobody for the pause. It resets in each term, and whenever the leader can't commit, because then
+// the leader itself may be cut off.
 type Watch struct {
-	Interval time.Duration // between looks, at least
+	Interval time.Duration // the minimum time between calls of See
 
 	term    raft.Term
 	members map[raft.PeerID]Member
 }
 
-// See takes a look, and returns the group if this member may change it now.
+// See records an observation, and returns the group. ok is true if this member may change the group now.
 func (w *Watch) See(l *Look) (g Group, ok bool) {
 	before, v := w.members, &l.Verdict
 	if w.members = nil; !l.commitsChanges() {
@@ -89,8 +89,8 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 	return g, !l.Configuration.Joint() && !has(v, "", health.Changing)
 }
 
-// Tried is told of each step that was tried. A learner whose promotion has failed must prove stable
-// again, so that others get their turn.
+// Tried must be called for each attempted step. A learner whose promotion has failed must become stable again, so that
+// other learners get their turn.
 func (w *Watch) Tried(s Step) {
 	for _, p := range s.Promote {
 		delete(w.members, p.ID)

@@ -13,7 +13,7 @@ import (
 
 func isWitness(m Member) bool { return m.Priority == raft.Witness }
 
-// replacementsFor returns the candidates that may take the vote of a member.
+// replacementsFor returns the learners that may take over the vote of out.
 func (p *planner) replacementsFor(out Member) []Member {
 	follows := func(m Member) bool {
 		return isWitness(m) && !m.Voter && !m.Ineligible && !m.Leaving && m.SilentFor == 0
@@ -22,7 +22,7 @@ func (p *planner) replacementsFor(out Member) []Member {
 	return filter(p.candidates, func(in Member) bool { return isWitness(in) == witness })
 }
 
-// possible reports whether the core would make a step. Beside a witness it needs two full voters,
+// possible reports whether the core would accept the step. With a witness, the core requires two healthy full voters,
 // and one with the whole log in every majority.
 func (p *planner) possible(s Step) bool {
 	next := p.after(s)
@@ -34,8 +34,8 @@ func (p *planner) possible(s Step) bool {
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
 
-// evict removes a dead member whose address an applicant has. If a witness can't do without that
-// voter, the applicant takes its place in the same change.
+// evict removes a dead member whose address the applicant a now has. If a group with a witness can't lose that voter,
+// the applicant replaces it in the same change.
 func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	s := Step{
 		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", describeSilence(dead), a.ID),
@@ -49,14 +49,14 @@ func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	return []Step{s}
 }
 
-// delaysWitness reports whether an applicant would be the first witness while a member is silent. The
-// leader must know that no member runs an earlier release.
+// delaysWitness reports whether the applicant must wait because it would be the first witness, and a member is silent.
+// The leader must first know that no member runs a release without witnesses.
 func (p *planner) delaysWitness(a raft.Peer) bool {
 	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })
 }
 
-// witnessWaits says why no witness votes although one runs; empty: there is nothing to say.
+// witnessWaits returns why a running witness has no vote, or "" if there is nothing to report.
 func (p *planner) witnessWaits() string {
 	if list := filter(p.Applicants, p.delaysWitness); len(list) > 0 {
 		return fmt.Sprintf("the witness %s is added when all members answer: start or remove the "+

@@ -9,26 +9,26 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A call and its answer are alike: the version in one byte, a head in one line of JSON, and a piece
-// of a body. A reader ignores the fields of a head that it does not know.
+// version is the first byte of each call and response. It is followed by a head in one line of JSON, and a piece of a
+// body. Readers ignore unknown fields of a head.
 const version = 1
 
 type head struct {
-	// In every call.
+	// ID identifies the request. It is set in every call.
 	ID uint64 `json:"id,omitempty"`
-	// In the first call of a request.
+	// Method, URL, Type and Length are set in the first call of a request.
 	Method string `json:"method,omitempty"`
 	URL    string `json:"url,omitempty"`
 	Type   string `json:"type,omitempty"`
 	Length int64  `json:"length,omitempty"`
 
 	Sends bool `json:"sends,omitempty"` // the call has a piece of the request's body
-	Taken bool `json:"taken,omitempty"` // the handler has got that piece; if not, send it again
-	Keep  bool `json:"keep,omitempty"`  // the call only says that the request is still wanted
-	Last  bool `json:"last,omitempty"`  // the piece ends its body
-	Abort bool `json:"abort,omitempty"` // the request is called off, or the response is incomplete
+	Taken bool `json:"taken,omitempty"` // the handler has received the piece; otherwise it must be resent
+	Keep  bool `json:"keep,omitempty"`  // the call is only a keepalive
+	Last  bool `json:"last,omitempty"`  // the piece is the last of its body
+	Abort bool `json:"abort,omitempty"` // the request is canceled, or the response is incomplete
 
-	// In the answer with the first piece of the response.
+	// Status and Header are set with the first piece of the response.
 	Status int         `json:"status,omitempty"`
 	Header http.Header `json:"header,omitempty"`
 }

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	pieceBytes = 128 << 10        // of a body, in one call
-	holdTime   = time.Second      // how long a call waits for the handler, before it reports nothing
-	callTime   = 15 * time.Second // for one call, also on a slow link
-	idleTime   = 30 * time.Second // after which a request is ended, because its sender is gone
+	pieceBytes = 128 << 10        // the maximum size of the body piece in one call
+	holdTime   = time.Second      // how long a call waits for the handler before it returns empty
+	callTime   = 15 * time.Second // the timeout of one call, long enough for a slow link
+	idleTime   = 30 * time.Second // a request without calls for this long is canceled
 )
 
 // Call sends a message to the [Server] of a process, and returns the answer.
@@ -31,9 +31,9 @@ type Call func(ctx context.Context, to raft.PeerID, message []byte) ([]byte, err
 // Request is what is relayed of an HTTP request. It has no credentials.
 type Request struct {
 	Method, URL string    // the URL is a path and a query
-	Type        string    // of the body
-	Length      int64     // of the body; -1: not known
-	Body        io.Reader // nil: none
+	Type        string    // the Content-Type of the body
+	Length      int64     // the length of the body, or -1 if unknown
+	Body        io.Reader // may be nil
 }
 
 // ErrNotSent means that a [Call], or a whole request, has surely not reached its process.
@@ -90,7 +90,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	}
 }
 
-// readPiece tells the end of a body from one that was cut short, which io.ReadFull can't.
+// readPiece reads the next piece of a body. Unlike io.ReadFull, it distinguishes a truncated body from its regular end.
 func readPiece(body io.Reader) (piece []byte, last bool, err error) {
 	piece, err = io.ReadAll(io.LimitReader(body, pieceBytes))
 	return piece, len(piece) < pieceBytes, err
@@ -108,8 +108,8 @@ func (call Call) exchange(
 	return decode(answer)
 }
 
-// keepAlive tells the server that the request is still wanted while its client stalls, and when it no
-// longer is. If one of these calls fails, the server finds out by itself.
+// keepAlive sends keepalives so that the server keeps the request while the client stalls, and aborts the request when
+// ctx ends. It ignores errors, because the server times out idle requests.
 func (call Call) keepAlive(ctx context.Context, to raft.PeerID, id uint64, ended <-chan struct{}) {
 	tick := time.NewTicker(idleTime / 6)
 	defer tick.Stop()

@@ -89,7 +89,7 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 	}
 }
 
-// find returns the request that a call belongs to, and begins it if the call is the first.
+// find returns the request that a call belongs to. The first call of a request starts its handler.
 func (s *Server) find(from raft.PeerID, h head) (*openRequest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +138,7 @@ func (s *Server) forget(from raft.PeerID, id uint64, r *openRequest) {
 	}
 }
 
-// serve treats a panic as package http does: it breaks the response off.
+// serve runs the handler. Like package http, it aborts the response if the handler panics.
 func (s *Server) serve(r *openRequest, request *http.Request) {
 	defer func() {
 		cause := recover()
@@ -157,7 +157,7 @@ type piece struct {
 	data []byte
 }
 
-// openRequest is a request that a handler works on. It is the handler's body, and its ResponseWriter.
+// openRequest is a relayed request in progress. The handler uses it both as the request body and as its ResponseWriter.
 type openRequest struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
@@ -165,7 +165,7 @@ type openRequest struct {
 	abandoned chan struct{} // closed when the handler has returned, and nothing more comes from out
 	in, out   chan piece
 
-	// These belong to the handler.
+	// Only the handler's goroutine uses the remaining fields.
 	unread    piece
 	next      piece
 	header    http.Header
