@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxTime    = time.Hour       // for a POST without the parameter timeout
-	leaderTime = 5 * time.Second // for a leader to be known, before a change begins
+	maxTime    = time.Hour       // the limit for a POST without a timeout parameter
+	leaderTime = 5 * time.Second // how long a change waits for a leader to be known
 )
 
 // Option configures a handler.
@@ -130,8 +130,8 @@ func (h *handler) serveFiles(mux *http.ServeMux, files ...string) {
 	}
 }
 
-// sameOrigin refuses changes from other sites. A web page of any site can send requests from the
-// browser of somebody who reaches this port.
+// sameOrigin rejects cross-origin changes. Otherwise any web site could send requests through the browser of someone
+// who can reach this port.
 func sameOrigin(mux *http.ServeMux) http.Handler {
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -143,10 +143,10 @@ func sameOrigin(mux *http.ServeMux) http.Handler {
 type handler struct {
 	node      *node.Node
 	authorize func(*http.Request) error
-	hosts     map[string]bool // nil: any
-	ready     func() error    // nil: nothing else must be ready
+	hosts     map[string]bool // the allowed host names; nil allows all
+	ready     func() error    // an extra readiness check; may be nil
 	replicas  Replicas
-	autopilot func() string // what it is doing; nil: there is none
+	autopilot func() string // reports what the autopilot is doing; nil without one
 
 	restored func(context.Context, raft.GroupID) error // completes a restore; may be nil
 }
@@ -168,11 +168,11 @@ func (h *handler) get(serve http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// operation is what a POST does.
+// operation describes a POST route.
 type operation struct {
-	// do returns the response, or nil if it has written that itself. The parameters are in r.Form.
+	// do returns the value to send as JSON, or nil if it has written the response itself. The parameters are in r.Form.
 	do         func(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error)
-	parameters []string // their names, besides timeout
+	parameters []string // the allowed parameters, besides timeout
 	upload     bool     // the body is data, and not a form
 }
 
@@ -189,8 +189,8 @@ func (h *handler) post(o *operation) http.HandlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
-		// The time limits of the server are for short requests, and would end this one. Not every
-		// ResponseWriter can change them.
+		// Extend the server's timeouts, which are meant for short requests. Ignore errors, because not every
+		// ResponseWriter supports deadlines.
 		control, end := http.NewResponseController(w), time.Now().Add(limit+leaderTime)
 		_, _ = control.SetReadDeadline(end), control.SetWriteDeadline(end)
 
@@ -203,8 +203,8 @@ func (h *handler) post(o *operation) http.HandlerFunc {
 	}
 }
 
-// parse fills r.Form, and returns how long the request may take. It refuses what it does not know:
-// a transfer whose target is misspelled must not choose another one.
+// parse fills r.Form, and returns the request's timeout. It rejects unknown parameters: a transfer with a misspelled
+// "to" must not pick some other target.
 func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, err error) {
 	if o.upload {
 		r.Form, err = url.ParseQuery(r.URL.RawQuery)
@@ -214,7 +214,7 @@ func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, e
 	if err != nil {
 		return 0, err
 	}
-	if n != nil { // a request may name the group, so that it suits a member of a Host as well
+	if n != nil { // accept group=ID, so that one request works for both Handler and HostHandler
 		own := n.Status().Group
 		for _, g := range r.Form["group"] {
 			if g != string(own) {
@@ -239,8 +239,8 @@ func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, e
 	return limit, nil
 }
 
-// awaitLeader makes a change fail soon if there is no leader: the change itself would wait for one
-// for as long as it may take.
+// awaitLeader waits up to leaderTime for a leader. Without it, a change would wait for a leader until its whole timeout
+// has passed.
 func (h *handler) awaitLeader(ctx context.Context) error {
 	if h.node.Status().Removed {
 		return nil // then the change fails at once, and says why

@@ -32,7 +32,7 @@ func (h *handler) changeMembers(
 		return nil, err
 	}
 	s := h.node.Status()
-	s.Configuration = c // this member may not know it yet
+	s.Configuration = c // this member may not have received the new configuration yet
 	return membershipOf(&s, h.node.Health()), nil
 }
 
@@ -93,7 +93,7 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 	return changes, nil
 }
 
-// markWitness makes the peer with an id a witness, and reports whether a list has it.
+// markWitness marks the peer with this ID as a witness in all lists, and reports whether any list contains it.
 func markWitness(id raft.PeerID, lists ...[]raft.Peer) (found bool) {
 	for _, list := range lists {
 		for i := range list {
@@ -155,7 +155,7 @@ func (h *handler) backup(
 	return nil, out.end(err)
 }
 
-// body is the body of a response.
+// body streams a response body, and records whether anything was written.
 type body struct {
 	w     http.ResponseWriter
 	begun bool
@@ -167,7 +167,7 @@ func (b *body) Write(p []byte) (int, error) {
 	return b.w.Write(p)
 }
 
-// end returns the error of whoever wrote the body, if it can still be reported.
+// end returns err if nothing was written yet. Otherwise it aborts the connection if err is not nil.
 func (b *body) end(err error) error {
 	if err != nil && b.begun {
 		// The status 200 is sent already. Only a broken connection tells the client.
@@ -186,7 +186,7 @@ func (h *handler) restore(
 	if err != nil {
 		return nil, err
 	}
-	if err := h.awaitLeader(ctx); err != nil { // before all of the backup is sent
+	if err := h.awaitLeader(ctx); err != nil { // fail before the client uploads the whole backup
 		return nil, err
 	}
 	var backup io.Reader

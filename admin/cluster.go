@@ -24,31 +24,30 @@ type Cluster interface{ clusterhealth.Holder }
 //	GET  /                 a web page with the verdict, zones, processes, moves and groups
 //	GET  /healthz          200 unless this process has failed, or its listener is gone
 //	GET  /readyz           200 once this process has joined, while no group misses it. While all
-//	                       are ready, any one may go. It does not depend on the directory's quorum
+//	                       are ready, any one may go. It does not need the directory group's quorum
 //	GET  /cluster          the verdict, the processes, and the moves under way
 //	GET  /cluster/groups   the groups by name, with the filters and pages of a Host's /groups
 //	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
 //	POST /cluster/create   creates the group with name=NAME, unless it exists
 //	POST /cluster/delete   deletes the group with name=NAME, for good
-//	POST /cluster/stage    founds a new group for the backup of name=NAME that ends at index=N. It
+//	POST /cluster/stage    bootstraps a group for the backup of name=NAME that ends at index=N. It
 //	                       replaces the group of that name when its /restore succeeds
 //	POST /cluster/reserve  keeps name=NAME from being created until it is restored; may be repeated
-//	POST /cluster/adopt    enters the unlisted groups with group=ID in the directory; may be repeated
+//	POST /cluster/adopt    adds the unlisted group with group=ID to the directory group; may be repeated
 //	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good,
 //	                       and with leaders=true only its leaders
 //	POST /cluster/undrain  lets the process id=ID take replicas and leaders again
 //	POST /cluster/pause    pauses repair and balancing, until POST /cluster/resume
 //
-// GET needs no quorum, and wakes no group. A drain returns when the directory has stored it.
+// GET needs no quorum, and wakes no group. A drain returns when the directory group has stored it.
 //
-// The routes of [HostHandler] are about this process, and below /~ID/ about the process ID. They
-// name groups by id. Below /directory/, and /~ID/directory/, are the routes of [PilotHandler] for
-// the directory. The function of [WithAuthorize] sees paths without these prefixes, and only that
-// of the process which the client has reached decides.
+// The routes of [HostHandler] apply to this process, and below /~ID/ to the process ID. They name groups by ID. The
+// routes of [PilotHandler] for the directory group are below /directory/ and /~ID/directory/. Only the process that the
+// client has reached calls its [WithAuthorize] function, which sees paths without these prefixes.
 //
-// What would work against the cluster is refused with 409: /placement, a change of a group's
-// members unless repair is paused, a restore of the directory, and /backup and /restore of a
-// process, which has only some of the groups. [WithReplicas] has no effect.
+// Requests that would work against the cluster are rejected with 409: /placement, a change of a group's members unless
+// repair is paused, a restore of the directory group, and /backup and /restore of a whole process, which has only some
+// of the groups. [WithReplicas] has no effect.
 func ClusterHandler(c Cluster, opts ...Option) http.Handler {
 	h := &clusterHandler{handler: *newHandler(nil, opts), cluster: clusterhealth.Unwrap(c)}
 	h.self = h.cluster.Host().ID()
@@ -63,15 +62,15 @@ func ClusterHandler(c Cluster, opts ...Option) http.Handler {
 }
 
 type clusterHandler struct {
-	handler // without a member
+	handler // its node is nil
 	cluster *clusterhealth.Monitor
 	self    raft.PeerID
-	process http.Handler // the routes of this process, for requests that were admitted
+	process http.Handler // this process's routes, for requests that are already authorized
 }
 
 const directoryPath = "/directory"
 
-// processMux returns the routes about this process. They admit everybody.
+// processMux returns the routes about this process. They do no authorization, because dispatch has done it.
 func (h *clusterHandler) processMux() *http.ServeMux {
 	everybody := WithAuthorize(func(*http.Request) error { return nil })
 	ofGroups := newHandler(nil, []Option{everybody, WithReady(h.ready)})
@@ -132,7 +131,7 @@ func (h *clusterHandler) isReady(ctx context.Context) error {
 	return h.cluster.Ready(ctx)
 }
 
-// dispatch admits a request about a process, and passes it to that one.
+// dispatch authorizes a request about a process, and serves it locally or relays it to that process.
 func (h *clusterHandler) dispatch(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case path == "/healthz" || path == "/readyz":
@@ -174,7 +173,7 @@ func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.P
 		Type: r.Header.Get("Content-Type"), Length: r.ContentLength}
 	changes := r.Method != http.MethodGet && r.Method != http.MethodHead
 	if changes {
-		// The other process limits the time. Not every ResponseWriter can lift the server's limits.
+		// The other process enforces the timeout, so lift this server's. Not every ResponseWriter supports that.
 		control := http.NewResponseController(w)
 		_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})
 		request.Body = r.Body
@@ -195,7 +194,7 @@ func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.P
 	reply(w, http.StatusServiceUnavailable, f)
 }
 
-// response notes whether its status is sent.
+// response is a ResponseWriter that records whether the status code was sent.
 type response struct {
 	http.ResponseWriter
 	begun bool

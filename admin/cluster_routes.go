@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// lookTime is more than the other processes can keep a GET waiting.
+	// lookTime is the timeout for gathering a cluster view. It exceeds the time that silent processes can delay one.
 	lookTime = 30 * time.Second
-	// pagingTime is for how long the later pages of a list come from the view of an earlier one.
+	// pagingTime is how long a cached cluster view is reused for the later pages of a list.
 	pagingTime = 10 * time.Second
 )
 
@@ -57,7 +57,7 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	}
 }
 
-// awaitDirectory makes a change fail soon if the directory has no quorum.
+// awaitDirectory makes a change fail early if the directory group has no quorum.
 func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -110,7 +110,7 @@ func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
 			g = adminjson.ClusterGroup{Name: g.Name, Group: g.Group, State: g.State, Leader: g.Leader,
 				Sleeping: g.Sleeping}
 		}
-		// A group that is being deleted may share its name with a new one. They share a page, too.
+		// A group that is being deleted may share its name with a new one. Keep both on one page.
 		switch out.Total++; {
 		case g.Name <= q.after:
 		case len(out.Groups) < q.limit || g.Name == out.Groups[len(out.Groups)-1].Name:
@@ -149,7 +149,7 @@ func (h *clusterHandler) findGroup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// singleValue returns the value of a parameter that must be given once.
+// singleValue returns the value of a parameter that must be given exactly once.
 func singleValue(values []string, parameter string) (string, error) {
 	if len(values) != 1 || values[0] == "" {
 		return "", badRequest(fmt.Errorf("the parameter %s needs one value", parameter))
@@ -213,7 +213,7 @@ func (h *clusterHandler) reserve(ctx context.Context, r *http.Request) (any, err
 	return adminjson.Done{Done: true}, h.cluster.Reserve(ctx, names)
 }
 
-// adopt checks all groups before it enters the first.
+// adopt validates all named groups before it registers any of them in the directory group.
 func (h *clusterHandler) adopt(ctx context.Context, r *http.Request) (any, error) {
 	if len(r.Form["group"]) == 0 {
 		return nil, badRequest(errors.New("name the groups with group=ID"))

@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// How many groups a page has.
+// The default and maximum number of groups on a page.
 const (
 	defaultLimit = 1000
 	maxLimit     = 100_000
@@ -29,7 +29,8 @@ type groupQuery struct {
 	brief                         bool
 }
 
-// parseGroupQuery refuses what it does not know: a misspelled filter must not select all groups.
+// parseGroupQuery parses the parameters of /groups. It rejects unknown ones, so that a misspelled filter can't select
+// all groups.
 func parseGroupQuery(raw string, checkStates func([]string) error) (q groupQuery, err error) {
 	form, err := url.ParseQuery(raw)
 	if err != nil {
@@ -62,7 +63,8 @@ func parseGroupQuery(raw string, checkStates func([]string) error) (q groupQuery
 	return q, checkStates(q.states)
 }
 
-// passes looks at a group only as far as the filters need it. The member is nil if not started.
+// passes reports whether a group matches the filters. It fetches the status and health only if a filter needs them. n
+// is nil if the group is not started.
 func (q *groupQuery) passes(g raft.GroupID, n *node.Node) bool {
 	if !strings.HasPrefix(string(g), q.prefix) {
 		return false
@@ -109,7 +111,7 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 			out.Next = out.Groups[q.limit-1].Group
 		}
 	}
-	encode(w, http.StatusOK, out, "") // indented, it would be twice as large
+	encode(w, http.StatusOK, out, "") // indentation would double the size
 }
 
 // describe returns the row of a group, and notes the addresses of its members in the list.

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// switchOf returns a parameter that is true or false, and false if it is missing. It refuses any other value, because
-// a misspelled hold must not let a copy act.
+// switchOf parses a boolean parameter, which is false if missing. It rejects other values than true and false, so that
+// a misspelled hold can't let a restored copy run its side effects.
 func switchOf(r *http.Request, name string) (bool, error) {
 	value := strings.Join(r.Form[name], ",")
 	if r.Form.Has(name) && value != "true" && value != "false" {
@@ -22,8 +22,8 @@ func switchOf(r *http.Request, name string) (bool, error) {
 	return value == "true", nil
 }
 
-// awaitSchemas gives the members of a group that was just founded a moment to say which programs they run. Until all
-// have, the group refuses a held backup.
+// awaitSchemas waits up to leaderTime until all full members have announced their schemas. Until then, a newly
+// bootstrapped group rejects a held backup.
 func (h *handler) awaitSchemas(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -44,7 +44,7 @@ func (h *handler) awaitSchemas(ctx context.Context) {
 	}
 }
 
-// release answers whether the group was held.
+// release releases a held group. The response says whether the group was held.
 func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Request) (any, error) {
 	if err := h.checkFull(); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	// Any other state machine would take the command for one of its own.
+	// Propose the release only to a held state machine. Any other would mistake it for one of its own commands.
 	m := bridge.Find[bridge.Holdable](h.node.StateMachine())
 	held := m != nil && m.Held()
 	if held {

@@ -54,13 +54,13 @@ func (h *hostHandler) hostMux() *http.ServeMux {
 }
 
 type hostHandler struct {
-	handler   // without a member
+	handler   // its node is nil
 	host      *node.Host
 	clustered bool // see [ClusterHandler]
 }
 
-// byGroup passes a request to the group that it names, or else to own, which may be nil. The id is
-// not in the path, because browsers and proxies would resolve the group "..".
+// byGroup passes a request to the group in its query, or else to own, which may be nil. The group ID is not in the
+// path, because browsers and proxies would resolve a group named "..".
 func (h *hostHandler) byGroup(pattern string, own http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		query, err := url.ParseQuery(r.URL.RawQuery)

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// hostHealthz fails only with the whole Host. A restart for one failed group would cost all others
-// an election, again and again if a command is the cause.
+// hostHealthz fails only if the whole Host has failed. Restarting the process for one failed group would cost all
+// others an election, and repeatedly so if a command causes the failure.
 func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.host.Err()
 	if cause := h.host.ListenerError(); cause != nil && err == nil {
@@ -22,7 +22,7 @@ func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 	reply(w, http.StatusOK, adminjson.Probe{OK: true})
 }
 
-// hostReadyz names no group, because everybody may ask it.
+// hostReadyz serves /readyz. Its response names no group, because probes need no authorization.
 func (h *hostHandler) hostReadyz(w http.ResponseWriter, _ *http.Request) {
 	switch err := h.serviceReady(); {
 	case err != nil:

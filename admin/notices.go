@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// postNotices stores notices about drained processes and deleted groups.
+// postNotices stores records about drained processes and deleted groups.
 func (k *replicaManager) postNotices(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	var b notice.Board
 	err := json.Unmarshal([]byte(r.Form.Get("notices")), &b)
@@ -24,7 +24,7 @@ func (k *replicaManager) postNotices(ctx context.Context, _ http.ResponseWriter,
 	return map[string]bool{"stored": true}, k.notices.Post(ctx, b)
 }
 
-// free calls the application's function, which must not end the process by a panic.
+// free calls Replicas.Deleted, if set, and converts a panic into an error.
 func (k *replicaManager) free(g raft.GroupID) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -37,7 +37,7 @@ func (k *replicaManager) free(g raft.GroupID) (err error) {
 	return k.Deleted(g)
 }
 
-// freeDeleted is free for a replica that the Host has deleted by itself.
+// freeDeleted calls free under the group's lock, for a replica that the Host has deleted by itself.
 func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 	unlock, err := k.lock(context.Background(), g)
 	if err != nil {
@@ -47,7 +47,8 @@ func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 	return k.free(g)
 }
 
-// checkNotices refuses a replica that was planned before a notice, or by somebody who lacks it.
+// checkNotices rejects the start of a replica if its group was deleted, or this process is drained or retired. The
+// request may have been planned without knowing that.
 func (k *replicaManager) checkNotices(b requestBasis) error {
 	board := k.notices.Board()
 	if board.Deleted(b.group, b.life) {

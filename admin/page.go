@@ -27,7 +27,7 @@ func Page() http.Handler {
 		h := w.Header()
 		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; "+
 			"img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "+
-			"frame-ancestors 'none'") // no other site can frame the page, and so trick people into clicks
+			"frame-ancestors 'none'") // prevents clickjacking
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cache-Control", "no-cache") // the page belongs to this version of the program
 		server.ServeHTTP(w, r)

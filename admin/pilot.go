@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bootstrapTime ends an order to bootstrap that names no timeout. One that lingered could found a
-// group when nobody expects it any longer.
+// bootstrapTime is the default timeout of POST /bootstrap. An order that stayed pending for longer could bootstrap a
+// group when nobody expects it.
 const bootstrapTime = time.Minute
 
 var errStarting = errors.New("the member does not run yet")
@@ -24,7 +24,7 @@ var errStarting = errors.New("the member does not run yet")
 // PilotHandler is [Handler] for a member with an autopilot. It adds to /status, and to the page,
 // what the autopilot does or waits for, and it has one more route:
 //
-//	POST /bootstrap  founds the group, see [autopilot.Pilot.Bootstrap]; the response is the status.
+//	POST /bootstrap  bootstraps the group, see [autopilot.Pilot.Bootstrap]; the response is the status.
 //	                 It takes a minute at most, or as long as timeout=30s says
 //
 // After [autopilot.Launch] it serves before the member runs. Until then /healthz answers 200,
@@ -68,7 +68,7 @@ func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	return sameOrigin(mux)
 }
 
-// pilotHandler serves what needs no member. Its handler has no node.
+// pilotHandler serves the routes that work before the member runs. Its handler's node is nil.
 type pilotHandler struct {
 	*handler
 	pilot *autopilot.Pilot
@@ -90,7 +90,8 @@ func (h pilotHandler) report() (out adminjson.Status) {
 	return out
 }
 
-// unready does not say what the autopilot waits for: probes need no authorization.
+// unready serves /readyz before the member runs. It omits what the autopilot waits for, because probes need no
+// authorization.
 func (h pilotHandler) unready(w http.ResponseWriter, _ *http.Request) {
 	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: errStarting.Error()})
 }

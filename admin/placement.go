@@ -103,7 +103,7 @@ func (k *replicaManager) running(r *http.Request) (*node.Node, error) {
 	return nil, &refusal{fmt.Errorf("this process does not run the group %q", g), http.StatusNotFound}
 }
 
-// inspect returns this replica's view. A leader has a majority confirm it first.
+// inspect returns this replica's view of its group. A leader first confirms its leadership with a linearizable read.
 func (k *replicaManager) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {
@@ -123,7 +123,7 @@ func (k *replicaManager) inspect(ctx context.Context, _ http.ResponseWriter, r *
 	return g, nil
 }
 
-// locate tells a replica where the processes of its members are now.
+// locate passes the current addresses of a group's members to the local replica.
 func (k *replicaManager) locate(_ context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {

@@ -28,9 +28,8 @@ type Replicas struct {
 	// the state machine. A crash can prevent the call: if state machines have files, delete those of
 	// groups that are not in [node.Host.Stored] when the process starts.
 	Deleted func(raft.GroupID) error
-	// Zone names what this process fails together with, such as a rack. A rebalance spreads the
-	// voters of each group over the zones, and no move of a working voter puts more of them into one.
-	// Default: a zone of its own.
+	// Zone names the failure domain of this process, such as a rack. A rebalance spreads the voters of each group over
+	// the zones, and no move of a working voter puts more of them into one. Default: a zone of its own.
 	Zone string
 }
 
@@ -46,22 +45,22 @@ type replicaManager struct {
 	host    *node.Host
 	notices notice.Keeper
 	mu      sync.Mutex
-	busy    map[raft.GroupID]chan struct{} // closed when the group's request has ended
+	busy    map[raft.GroupID]chan struct{} // per-group locks; each channel is closed on unlock
 }
 
-// requestBasis is the committed configuration on which a request was decided.
+// requestBasis identifies the committed configuration on which a placement request is based.
 type requestBasis struct {
 	group raft.GroupID
 	life  uint64
-	term  raft.Term // of the leader that has confirmed it
+	term  raft.Term // the term of the leader that confirmed the configuration
 	index raft.Index
-	// recovery is balance.RecoveryOf the configuration. Earlier releases don't say.
+	// recovery is the configuration's [balance.RecoveryOf]. Earlier releases don't send it.
 	recovery string
 }
 
 var errUnmanaged = forbidden(errors.New("the service does not use admin.WithReplicas"))
 
-// checkAddressee refuses a request for another process, which may have had this address.
+// checkAddressee rejects a request that is meant for another process, which may have had this address before.
 func (k *replicaManager) checkAddressee(form url.Values) error {
 	if id := raft.PeerID(form.Get("id")); id != k.host.ID() {
 		return fmt.Errorf("the request is for %q, and this is %s", id, k.host.ID())
@@ -89,7 +88,8 @@ func (k *replicaManager) parseBasis(form url.Values) (requestBasis, error) {
 	return b, nil
 }
 
-// lock keeps start from vouching for a replica that delete has decided on.
+// lock serializes requests for one group, so that start can't report success for a replica that delete is about to
+// remove.
 func (k *replicaManager) lock(ctx context.Context, g raft.GroupID) (unlock func(), err error) {
 	mine := make(chan struct{})
 	for {
@@ -176,7 +176,8 @@ func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *ht
 	}
 }
 
-// delete deletes a replica that the configuration of the request lacks, unless it knows better.
+// delete deletes a replica that is not in the request's configuration, unless checkObsolete finds that it may still be
+// needed.
 func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
@@ -194,7 +195,7 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 		unlock()
 		return nil, err
 	}
-	// Once begun, the deletion ends under the lock, also if the client has gone.
+	// Once begun, the deletion runs to completion and holds the lock, even if the client disconnects.
 	result := make(chan error, 1)
 	go func() {
 		defer unlock()
@@ -213,12 +214,12 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	}
 }
 
-// checkObsolete returns an error if the replica may have become a member since the basis, or works
-// in a group that has split off.
+// checkObsolete returns an error if the replica may have become a member after the request's configuration, or belongs
+// to a group that has split off.
 func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) error {
-	n, err := k.replica(b, nil) // only a running replica can say what it knows
+	n, err := k.replica(b, nil) // only a running replica reports its configuration
 	if errors.Is(err, raft.ErrCorrupt) {
-		return nil // it can't have joined again
+		return nil // a corrupt replica can't have rejoined
 	} else if err != nil {
 		return err
 	}
@@ -234,7 +235,7 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	if b.recovery != "" && b.recovery != balance.RecoveryOf(c) && s.Last > 0 {
 		return badRequest(fmt.Errorf("this process keeps %w", balance.ErrOtherSide))
 	}
-	// On the same side, a log that ends in an earlier term has nothing newer than the basis.
+	// Without a forced recovery between them, a log that ends before b.term has no newer configuration than b.
 	_, member := c.Peer(s.ID)
 	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),

@@ -38,8 +38,8 @@ func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 
 const (
 	readyTime = 500 * time.Millisecond // a probe of Kubernetes waits for a second by default
-	// readyLag is how old the state of a member that is ready may be. So no member becomes unready
-	// during an election, and a probe seldom costs a message.
+	// readyLag is how stale the state of a ready member may be. It is long enough that members stay ready during an
+	// election, and that a probe seldom sends a message.
 	readyLag = 5 * time.Second
 )
 
@@ -56,16 +56,16 @@ func (h *handler) serviceReady() error {
 	return nil
 }
 
-// isReady returns nil if the member can serve clients, or is a current witness and that will do.
+// isReady returns nil if the member can serve clients. With orWitness, an up-to-date witness is ready too.
 func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	if err := h.serviceReady(); err != nil {
 		return err
 	}
 	s := h.node.Status()
-	if s.Removed { // its state is still fresh for a while
+	if s.Removed { // a stale read would still succeed for a while
 		return raft.ErrRemoved
 	}
-	if _, ok := s.Configuration.Peer(s.ID); !ok { // its state is fresh before it may ask the leader
+	if _, ok := s.Configuration.Peer(s.ID); !ok { // a stale read can succeed before the member is added
 		return errors.New("this member has not been added to its group yet")
 	}
 	if slices.Contains(s.Configuration.Verification.Diverged, s.ID) {
@@ -86,8 +86,8 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	return err
 }
 
-// isCurrentWitness returns nil if a witness has the entries that were committed when
-// it last heard the leader. It can't make a read to find out.
+// isCurrentWitness returns nil if a witness has all entries that were committed when it last heard the leader. A
+// witness can't use a read to check that.
 func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
 	switch {
 	case s.Role == node.Leader:
