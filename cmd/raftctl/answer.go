@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
-// maxAnswerBytes limits an answer in JSON. It has room for the status of the largest group.
+// maxAnswerBytes limits the size of a JSON response. It is enough for the status of the largest group.
 const maxAnswerBytes = 16 << 20
 
 const checkAddress = "see that the address is that of admin.Handler, as in " +
@@ -41,11 +41,11 @@ func refusalOf(addr string, response *http.Response) *failure {
 		f.absent = code == http.StatusNotFound
 		f.local = f.absent || code == http.StatusServiceUnavailable || code == http.StatusForbidden
 	case code == http.StatusBadRequest && strings.HasPrefix(addr, "http://") &&
-		bytes.Contains(body, []byte("HTTPS")): // as the servers of Go and nginx say
+		bytes.Contains(body, []byte("HTTPS")): // the responses of net/http and nginx mention HTTPS
 		f.Text = addr + " is an HTTPS port"
 		f.Next = "use https://" + strings.TrimPrefix(addr, "http://") + ", and set " + caVariable +
 			" to the members' ca.crt"
-	case code/100 != 4: // a proxy may have passed the request on, and given up
+	case code/100 != 4: // a proxy may have forwarded the request before it failed
 		f.Changed = "maybe"
 	}
 	if code == http.StatusUnauthorized {

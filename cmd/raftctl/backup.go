@@ -17,7 +17,7 @@ import (
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-// standardStream is the name of the standard input or output, in place of a file.
+// standardStream is the file name that stands for standard input or output.
 const standardStream = "-"
 
 func (t *tool) backupCommand() *cobra.Command {
@@ -83,7 +83,7 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if err != nil {
 		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
 	}
-	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
+	out := bufio.NewWriter(w) // keeps a write error that the reader may drop with the last bytes
 	err = store.VerifyExport(io.TeeReader(named, out))
 	if err := out.Flush(); err != nil {
 		return err
@@ -121,11 +121,11 @@ func (t *tool) wrote(file, subject string, bytes int64) error {
 
 // backupInput is a backup that is being read.
 type backupInput struct {
-	*backupfile.Backup                     // of one group, or nil
-	archive            *backupfile.Archive // of many, or nil
+	*backupfile.Backup                     // set for the backup of one group
+	archive            *backupfile.Archive // set for an archive of many groups
 	source             io.Closer
 	name               string
-	file               os.FileInfo // nil: a stream that can't be opened again
+	file               os.FileInfo // nil for a stream that can't be reopened
 }
 
 // Close implements io.Closer.
@@ -171,7 +171,7 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	return b, nil
 }
 
-// reopen returns a file from its first byte again.
+// reopen opens the backup file again, to read it from the start.
 func (b *backupInput) reopen(ctx context.Context) (*backupInput, error) {
 	again, err := openBackup(ctx, b.name)
 	if err == nil && (again.archive == nil) != (b.archive == nil) {

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// bootstrapTime is the default of --timeout. The order lasts for as long as the command waits.
+// bootstrapTime is the default --timeout of raftctl bootstrap. The order to bootstrap expires when the command stops
+// waiting.
 const bootstrapTime = time.Minute
 
 func (t *tool) bootstrapCommand() *cobra.Command {

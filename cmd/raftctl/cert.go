@@ -62,13 +62,13 @@ func (t *tool) authorityCommand() *cobra.Command {
 		})}
 }
 
-// names say whom a certificate is for.
+// names identifies the cluster, members and hosts that a certificate is for.
 type names struct {
 	cluster    string
 	ids, hosts []string
 }
 
-// namesOf returns the names in a certificate, in order.
+// namesOf returns the names in a certificate, sorted.
 func namesOf(c *x509.Certificate) (n names) {
 	for _, u := range c.URIs {
 		if u.Scheme == "raft" {
@@ -88,7 +88,7 @@ func (n names) members() string { return strings.Join(n.ids, ", ") + ofCluster(n
 
 func (n names) String() string { return n.members() + " at " + strings.Join(n.hosts, ", ") }
 
-// namesIn returns the names in the certificate of a directory.
+// namesIn returns the names in dir/tls.crt.
 func namesIn(dir string) (n names, err error) {
 	file := filepath.Join(dir, "tls.crt")
 	chain, err := certificatesIn(file)
@@ -163,7 +163,7 @@ func (t *tool) certificateCommand() *cobra.Command {
 	return v.flags(c)
 }
 
-// checkReplaced refuses to replace a certificate that is for others.
+// checkReplaced returns an error if dir already has a certificate for other names.
 func checkReplaced(dir string, n names) error {
 	old, err := namesIn(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -203,7 +203,7 @@ without a restart.`,
 		})})
 }
 
-// validity is who signs a certificate, and for how long.
+// validity holds the flags that say which authority signs a certificate, and for how long.
 type validity struct {
 	authority string
 	days      int

@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/internal/net/certs"
 )
 
-// signer is an authority with its key.
+// signer is a certificate authority with its private key.
 type signer struct {
 	chain certs.Chain
 	key   crypto.PrivateKey
@@ -37,7 +37,7 @@ func loadSigner(name, dir string) (*signer, error) {
 	if err != nil {
 		return nil, failed(err, next)
 	}
-	if chain[0].Version >= 3 && !chain[0].IsCA { // earlier versions can't say what they are
+	if chain[0].Version >= 3 && !chain[0].IsCA { // before X.509 version 3, there is no CA flag
 		return nil, failed(fmt.Errorf("the certificate in %s is not that of an authority", name), next)
 	}
 	s := &signer{chain, pair.PrivateKey}
@@ -47,7 +47,7 @@ func loadSigner(name, dir string) (*signer, error) {
 	return s, nil
 }
 
-// extend continues the chain with those of the certificates that lead on towards its root.
+// extend appends to the chain each of the given certificates that has signed the chain's last certificate.
 func (s *signer) extend(with []*x509.Certificate) {
 	for _, c := range with {
 		last := s.chain[len(s.chain)-1]
@@ -71,8 +71,8 @@ func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
 	return chain, key, err
 }
 
-// limit returns until when peers that trust the roots accept certificates for these names. It tries
-// one that outlives the signer, so that the answer is the end of an authority.
+// limit returns the time until which peers that trust roots accept this signer's certificates. It verifies a trial
+// certificate that outlives the signer, so the result is the expiry of an authority in the chain.
 func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	trial, _, err := s.issue(n, time.Now().AddDate(1000, 0, 0))
 	if err != nil {
@@ -85,8 +85,8 @@ func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	return certs.Limit(paths).NotAfter, nil
 }
 
-// trustedIn reports whether ca.crt in a directory leads to the signer, and returns what it holds:
-// several authorities, while they are being changed.
+// trustedIn returns the authorities in dir/ca.crt, and whether the signer chains to one of them. There are several
+// during a rotation.
 func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool, err error) {
 	roots, err = certificatesIn(filepath.Join(dir, "ca.crt"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -130,8 +130,8 @@ func certify(dir, authority string, n names, end time.Time) error {
 	return install(dir, newRoots, chain, key)
 }
 
-// install replaces each file as a whole, because running members read them. They keep the earlier
-// ones while key and certificate don't match.
+// install replaces each file atomically, because running members read them. Members keep their previous key and
+// certificate while the new files don't match.
 func install(dir string, roots, chain certs.Chain, key []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -166,7 +166,7 @@ func sign(s *signer, c *x509.Certificate) (_ *x509.Certificate, key []byte, err 
 	if err != nil {
 		return nil, nil, err
 	}
-	c.NotBefore = time.Now().Add(-time.Hour) // clocks differ
+	c.NotBefore = time.Now().Add(-time.Hour) // allow for clock skew
 	if s == nil {
 		s = &signer{certs.Chain{c}, private}
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// change is a change of the members: the peers for each parameter of POST /members.
+// change is a membership change. It maps each parameter of POST /members to its peers.
 type change map[string][]raft.Peer
 
-// parseChange reads the arguments for each parameter as they were typed.
+// parseChange parses the command-line arguments for each parameter.
 func parseChange(typed url.Values) (c change, err error) {
 	c = change{}
 	for parameter, args := range typed {
-		if !takesAddress(parameter) && parameter != "witness" { // which is typed with an address
+		if !takesAddress(parameter) && parameter != "witness" { // a witness is given as ID=HOST:PORT too
 			for _, id := range items(args...) {
 				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
 			}
@@ -51,7 +51,7 @@ var roleAfter = map[string]string{
 	"add": "voter", "promote": "voter", "learner": "learner", "demote": "learner", "remove": "",
 }
 
-// isMadeIn reports whether the members are as the change wants them.
+// isMadeIn reports whether the members in s reflect the change.
 func (c change) isMadeIn(s status) bool {
 	for parameter, peers := range c {
 		role, setsRole := roleAfter[parameter]
@@ -66,8 +66,8 @@ func (c change) isMadeIn(s status) bool {
 	return len(s.Members) > 0
 }
 
-// absentFrom returns the ids to remove that are no members. That is no error, because a removal may
-// be repeated, unless an id is a member's in another case.
+// absentFrom returns the IDs to remove that are not members. That is no error, because a removal may be repeated,
+// unless an ID differs from a member's only in upper and lower case.
 func (c change) absentFrom(s *status) (absent []string, err error) {
 	for _, p := range c["remove"] {
 		id := string(p.ID)

@@ -26,32 +26,32 @@ const (
 	headerVariable = "RAFTCTL_HEADER"
 	caVariable     = "RAFTCTL_CA"
 
-	dialTime = 2 * time.Second // for a member to accept a connection, before the next one is tried
-	readTime = 3 * time.Second // for a status
-	// answerTime is how long a member may need to refuse an upload before it is sent: longer than it
-	// waits for a leader.
+	dialTime = 2 * time.Second // the timeout for a connection, before the next address is tried
+	readTime = 3 * time.Second // the timeout for a status request
+	// answerTime is how long a member may take to reject an upload before raftctl sends the body. It is longer than the
+	// member's wait for a leader.
 	answerTime = 10 * time.Second
 
-	idleConnections = 16 // to one process: a backup of many groups asks for several at once
+	idleConnections = 16 // per process, because a backup of many groups sends concurrent requests
 )
 
 // client sends requests to the members of one group.
 type client struct {
-	addrs    []string                 // without users and passwords, so that no message has them
+	addrs    []string                 // stripped of credentials, so that no message shows them
 	users    map[string]*url.Userinfo // by address
-	group    string                   // empty: the only group of each address, or a whole Host
-	named    *namedGroup              // nil: the group is not one of a cluster
+	group    string                   // if empty, the only group at each address, or a whole Host
+	named    *namedGroup              // nil unless the group belongs to a cluster
 	header   string
 	ca       string // the file of the authorities for HTTPS
 	timeout  time.Duration
 	deadline time.Time // when the timeout ends
 	http     *http.Client
-	// guide is the best answer so far. Its labels lead to the other members, also when top has lost
-	// all named addresses.
+	// guide is the most up-to-date status so far. Its labels give the URLs of the other members, so raftctl top keeps
+	// working after all named addresses have gone.
 	guide *replica
 
 	diverged bool // a backup may come from a member whose state has diverged
-	hold     bool // a group that gets a backup is held
+	hold     bool // restored groups are held: they run no alarms or deliveries
 }
 
 // allGroups is the annotation of a command that has no use for --group.

@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// lookTime is how long a process of a cluster may take to ask all others.
+// lookTime is the timeout for a request that makes a cluster process ask all others.
 const lookTime = 30 * time.Second
 
 // clusterClient talks to a whole cluster through one of its processes.
@@ -31,7 +31,7 @@ func (c *client) findCluster(ctx context.Context) *clusterClient {
 	return found
 }
 
-// askForCluster fails if no address answers.
+// askForCluster is like findCluster, but also returns an error if no address answers.
 func (c *client) askForCluster(ctx context.Context) (found *clusterClient, silent error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -79,7 +79,7 @@ func (c *client) needCluster(ctx context.Context) (*clusterClient, error) {
 	}
 }
 
-// forPaths returns a client for paths below an address.
+// forPaths returns a client whose addresses are addr followed by each of the paths.
 func (c *client) forPaths(addr string, paths ...string) *client {
 	one := c.forGroup("", nil)
 	one.users = map[string]*url.Userinfo{}
@@ -89,7 +89,7 @@ func (c *client) forPaths(addr string, paths ...string) *client {
 	return one
 }
 
-// directories returns a client for the directory's members at the addresses of a cluster.
+// directories returns a client for the members of the directory group at the cluster's addresses.
 func (c *client) directories() *client {
 	all := c.forPaths("")
 	for _, addr := range c.addrs {
@@ -99,14 +99,14 @@ func (c *client) directories() *client {
 	return all
 }
 
-// clusterOfDirectory returns the address through which a member of a directory has answered.
+// clusterOfDirectory returns the cluster's base address if r is a replica of the directory group.
 func clusterOfDirectory(r *replica) (addr string, ok bool) {
 	addr, ok = strings.CutSuffix(r.host.addr, "/directory")
 	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == clusterdir.GroupID
 }
 
-// awaitsBootstrap reports whether all members of a directory that answer wait for it to be founded.
-// One that has just started needs a moment to know.
+// awaitsBootstrap reports whether all directory group members that answer are waiting for a bootstrap. It polls for up
+// to answerTime, because a member that has just started does not know yet.
 func (c *client) awaitsBootstrap(ctx context.Context) (bool, error) {
 	for end := time.Now().Add(answerTime); ; {
 		v, err := c.look(ctx)
@@ -148,7 +148,7 @@ func (c *clusterClient) verdict(ctx context.Context) (adminjson.Cluster, error) 
 	return askCluster[adminjson.Cluster](ctx, c, "/cluster")
 }
 
-// lookup returns the group of a name. See [isAbsent].
+// lookup returns the group with this name. If there is none, [isAbsent] is true for the error.
 func (c *clusterClient) lookup(ctx context.Context, name string) (adminjson.ClusterGroup, error) {
 	return askCluster[adminjson.ClusterGroup](ctx, c, "/cluster/group?name="+url.QueryEscape(name))
 }
@@ -177,7 +177,7 @@ func (c *clusterClient) groups(
 	}
 }
 
-// postChange sends a change to the directory.
+// postChange posts a change to the route below /cluster/ that is named by what.
 func (c *clusterClient) postChange(ctx context.Context, what string, parameters url.Values) error {
 	_, _, err := call(ctx, c.client,
 		request{path: "/cluster/" + what, parameters: parameters, host: true},
@@ -203,8 +203,8 @@ func (c *client) prepare(cmd *cobra.Command) error {
 	return c.resolveGroup(cmd.Context())
 }
 
-// resolveGroup points the client at the replicas of --group, if that is a name in a cluster. From
-// then on they look like any Hosts.
+// resolveGroup points the client at the replicas of --group, if that is the name of a cluster's group. Later requests
+// treat those replicas like plain Hosts.
 func (c *client) resolveGroup(ctx context.Context) error {
 	if c.group == "" {
 		return nil

@@ -20,18 +20,17 @@ import (
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-// The backup of a cluster is that of Hosts, with each group under its name instead of its id. Its
-// table of contents is all that the directory knows beyond the machines, so a restore rebuilds the
-// directory from it, for whatever machines there are then.
+// A cluster's backup has the same format as a backup of Hosts, but stores each group under its name instead of its ID.
+// That list of names is enough for a restore to rebuild the directory group, on any set of machines.
 
-// namedGroup is how backups call a group of a cluster.
+// namedGroup is the cluster and name under which a cluster's group appears in backups.
 type namedGroup struct {
 	cluster string
 	name    raft.GroupID
-	home    string // the cluster that runs it, which is another one after --from
+	home    string // the cluster that runs the group; differs from cluster with --from
 }
 
-// renameToName gives the backup of the client's group its name in the cluster, if it has one.
+// renameToName replaces the group ID in a downloaded backup by the group's name, if the group belongs to a cluster.
 func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	if c.named == nil || string(b.Group) != c.group {
 		return b, nil
@@ -39,7 +38,8 @@ func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	return store.RenameExport(b, b.Cluster, c.named.name)
 }
 
-// renameToID undoes [client.renameToName]. It leaves the backup of another group for the member to refuse.
+// renameToID undoes [client.renameToName] for an upload. It leaves the backup of another group unchanged, so that the
+// member rejects it.
 func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
 	if b.Cluster != c.named.cluster || b.Group != c.named.name {
 		return body
@@ -49,7 +49,7 @@ func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadClo
 	})}
 }
 
-// lazyBody reads nothing before it is read, so that a pipe can still go to another member.
+// lazyBody calls open only when it is read, so that an unread backup from a pipe can still be sent to another member.
 type lazyBody struct {
 	io.Closer
 	open func() (io.Reader, error)
@@ -150,7 +150,7 @@ func (t *tool) downloadCluster(
 			return backupfile.Fatal
 		}
 		if f, ok := errors.AsType[*failure](cause); ok {
-			cause = f // without the words of the archive
+			cause = f // drop the context that the archive writer has added
 		}
 		fmt.Fprintf(t.messages, "%s is not in the backup: %s\n", name, printable(cause.Error()))
 		missing = append(missing, name)
@@ -191,8 +191,8 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	return err
 }
 
-// groupDeadline returns until when one of so many groups may keep the others waiting. A group that hangs in
-// its snapshot looks like a large one, so it gets half of the time that is left.
+// groupDeadline returns the deadline for one of several groups, so that it can't starve the others. A group that hangs
+// in its snapshot looks like a large one, so each gets half of the remaining time.
 func (c *client) groupDeadline(groups int) time.Time {
 	if groups == 1 {
 		return c.deadline
@@ -203,7 +203,7 @@ func (c *client) groupDeadline(groups int) time.Time {
 var errGroupDeadline = errors.New("it has used half of the --timeout that was left; if it is merely " +
 	"large, give a longer one")
 
-// downloadTries is how often the backup of a group is begun, because its replicas may be moving.
+// downloadTries is how often the backup of a group is attempted, because its replicas may be moving.
 const downloadTries = 3
 
 func (c *clusterClient) download(
@@ -244,11 +244,11 @@ func (c *clusterClient) download(
 	}
 }
 
-// breakdownPause lies between two questions about a group whose backup does not begin.
+// breakdownPause is the interval between health checks of a group whose backup has not begun.
 const breakdownPause = 5 * time.Second
 
-// awaitBreakdown returns an error if the cluster says twice in a row that a group does not work,
-// and nil once its backup has begun. A large snapshot takes long, so time alone can't tell.
+// awaitBreakdown returns an error if the cluster reports a group as unavailable twice in a row, and nil once its backup
+// has begun. A timeout would not do, because a large snapshot takes long.
 func (c *clusterClient) awaitBreakdown(
 	ctx context.Context, name string, stale bool, written *meter,
 ) error {

@@ -107,14 +107,15 @@ func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ b
 	return t.done(args[0] + " takes replicas and leaders again")
 }
 
-// refuseInCluster refuses a command that would work against a cluster.
+// refuseInCluster is the clusterAction of commands that would conflict with a cluster's own placement.
 func refuseInCluster(context.Context, *clusterClient, []string, bool) error {
 	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
 		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
 		"raftctl drain empties a process, and with --leaders keeps the leaders off it")
 }
 
-// editsMembers makes a command that was meant for a cluster's processes say what to use instead.
+// editsMembers wraps a membership command so that, if it is sent to a cluster, its error names the command to use
+// instead.
 func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
 	do := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -179,7 +180,7 @@ func (t *tool) drainProcess(
 	return t.done(string(id) + " " + goal)
 }
 
-const drainPause = 500 * time.Millisecond // between two looks
+const drainPause = 500 * time.Millisecond // the polling interval during a drain
 
 func (t *tool) awaitEmpty(
 	ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool,
@@ -192,7 +193,7 @@ func (t *tool) awaitEmpty(
 		p, others := processOf(&v, id)
 		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
-			p.Replicas++ // that move was begun before the drain
+			p.Replicas++ // count a move that began before the drain
 		}
 		left, what, marked := p.Replicas, "replicas", p.Drained
 		if leaders {

@@ -19,7 +19,7 @@ import (
 // clusterReport shows a cluster.
 type clusterReport struct{ adminjson.Cluster }
 
-// survey asks again while some members are neither known to work nor known not to.
+// survey returns the cluster's verdict. It polls for up to confirmTime while the only problems are unconfirmed members.
 func (c *clusterClient) survey(ctx context.Context) (clusterReport, error) {
 	isFault := func(f adminjson.HostFinding) bool { return f.Kind != health.Unconfirmed }
 	for end := time.Now().Add(confirmTime); ; {
@@ -31,7 +31,7 @@ func (c *clusterClient) survey(ctx context.Context) (clusterReport, error) {
 	}
 }
 
-// sleep reports whether ctx has lasted.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -41,7 +41,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// check makes the exit code tell scripts whether a process may be stopped.
+// check implements --check. It returns an error unless the cluster is healthy, with the given number of spare voters.
 func (r clusterReport) check(spare uint) error {
 	switch {
 	case !r.Health.OK:

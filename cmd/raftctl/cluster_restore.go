@@ -18,20 +18,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group that works gets its backup in place. Any other is staged: the cluster founds a hidden
-// group, which takes over the name once it has the data.
+// A working group is restored in place. Any other group is staged: the cluster bootstraps a hidden group, which takes
+// over the name once it has the data.
 
-// maxPadding is by how many entries a backup may be ahead of a group that is restored in place.
+// maxPadding is how many entries a backup may be ahead of a group for a restore in place, which pads the log up to it.
 const maxPadding = 10_000
 
 // clusterRestore is one run of the command restore in a cluster.
 type clusterRestore struct {
 	*clusterClient
-	names              map[raft.GroupID]string           // in the cluster, by those in the backup
-	existing           map[string]adminjson.ClusterGroup // by name
-	unfinished         map[string]bool                   // the names whose restore is unfinished
-	stages             bool                              // see [adminjson.ClusterGroups]
-	directoryHasQuorum bool                              // otherwise resumed may lack names
+	names      map[raft.GroupID]string           // maps names in the backup to names in the cluster
+	existing   map[string]adminjson.ClusterGroup // by name
+	unfinished map[string]bool                   // the names whose restore is unfinished
+	stages     bool                              // see [adminjson.ClusterGroups]
+	// directoryHasQuorum is false if the list of groups may be stale, so that unfinished may be incomplete.
+	directoryHasQuorum bool
 }
 
 func (t *tool) restoreCluster(
@@ -99,8 +100,8 @@ func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput
 	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.heldNote())
 }
 
-// match finds out which groups of the backup get which names. A backup with other names than the
-// cluster's must be named with --from, so that the wrong file is refused.
+// match decides which groups of the backup are restored under which names. A backup of another cluster or group needs
+// --from, so that a wrong file is rejected.
 func (r *clusterRestore) match(
 	ctx context.Context, b *backupInput, group string, flags restoreFlags,
 ) (err error) {
@@ -114,7 +115,7 @@ func (r *clusterRestore) match(
 	case b.archive == nil:
 		if b.Cluster == r.id && flags.from == "" && b.Group != source {
 			if g, err := r.lookup(ctx, group); err == nil && g.Group == b.Group {
-				sources[0] = g.Group // it was taken without raftctl, by the group's id
+				sources[0] = g.Group // a backup taken without raftctl has the group's ID
 			}
 		}
 		if b.Cluster != fromCluster || b.Group != sources[0] {
@@ -134,7 +135,8 @@ func (r *clusterRestore) match(
 	return err
 }
 
-// look lists the groups. A directory that has just been founded needs a moment to get its version.
+// look fetches the list of groups. If founded is true, it waits for the new directory group to reach the format version
+// that supports staging.
 func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	list, err := r.groups(ctx, url.Values{})
 	for end := time.Now().Add(answerTime); founded && err == nil && !list.Stages &&
@@ -164,7 +166,7 @@ func (r *clusterRestore) absent() []string {
 		func(name string) bool { return r.existing[name].Name != "" })
 }
 
-// reserve keeps clients from creating empty groups, also if the command is interrupted.
+// reserve prevents clients from creating empty groups under these names, even if the command is interrupted.
 func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, clusterdir.MaxStaged) {
 		if err := r.postChange(ctx, "reserve", url.Values{"name": some}); err != nil {
@@ -174,7 +176,7 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 	return nil
 }
 
-// restoreInTurn restores a group of an archive, and leaves time for the others.
+// restoreInTurn restores one group of an archive, with a deadline that leaves time for the others.
 func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
 	own := r.forGroup("", r.addrs)
 	if own.deadline = r.groupDeadline(len(r.names)); own.deadline.Before(r.deadline) {
@@ -218,7 +220,8 @@ func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) 
 	return err
 }
 
-// target returns the group that gets a backup which ends at an index.
+// target returns the group into which a backup that ends at the index last is restored. It stages a new group if the
+// cluster supports that, and the existing group can't be restored in place.
 func (r *clusterRestore) target(
 	ctx context.Context, name string, last raft.Index,
 ) (g adminjson.ClusterGroup, staged bool, err error) {
@@ -227,9 +230,9 @@ func (r *clusterRestore) target(
 		return g, false, err
 	}
 	old, exists := r.existing[name]
-	// An unfinished restore may still replace the group, and with it what is restored in place.
+	// Don't restore in place during an unfinished restore, whose staged group may still replace this group.
 	if exists && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
-		if g, err = r.lookup(ctx, name); !isAbsent(err) { // it may have moved since
+		if g, err = r.lookup(ctx, name); !isAbsent(err) { // its replicas may have moved since the listing
 			return g, false, err
 		}
 	}

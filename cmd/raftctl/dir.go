@@ -40,7 +40,7 @@ recover work on all groups, or on that of --group; export needs --group.`}
 	return c
 }
 
-// directory is what is known about a data directory.
+// directory is the result of inspecting a data directory.
 type directory struct {
 	Dir       string         `json:"dir"`
 	Cluster   string         `json:"cluster,omitempty"`
@@ -64,7 +64,7 @@ type position struct {
 	Index raft.Index `json:"index"`
 }
 
-// snapshotInfo is a sound snapshot.
+// snapshotInfo describes an intact snapshot.
 type snapshotInfo struct {
 	Last  position `json:"last"`
 	Bytes int64    `json:"bytes"`
@@ -73,7 +73,7 @@ type snapshotInfo struct {
 
 // damage is something that is wrong with a directory.
 type damage struct {
-	What  string `json:"what"` // names file and offset
+	What  string `json:"what"` // includes the file and offset
 	Costs string `json:"costs"`
 	Next  string `json:"next"`
 }
@@ -96,7 +96,7 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
 	for _, s := range r.Snapshots {
-		if !d.Witness { // its marks hold no state
+		if !d.Witness { // a witness's snapshots contain only metadata
 			d.Snapshots = append(d.Snapshots, snapshotInfo{position(s.Last), s.Bytes, s.Files})
 		}
 	}
@@ -128,7 +128,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			costs += ", but raftctl dir export gets the state up to entry " +
 				raft.LogID(d.Snapshots[0].Last).String()
 		}
-		what, _, _ := strings.Cut(err.Error(), ". Keep the directory") // startEmpty says it, and more
+		what, _, _ := strings.Cut(err.Error(), ". Keep the directory") // startEmpty replaces that advice
 		d.Damage = append(d.Damage, damage{what, costs, startEmpty})
 	}
 	if err := r.CoveredError; err != nil {
@@ -222,7 +222,7 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
 		RunE: action(func(_ context.Context, dirs []string) error {
 			var list []fmt.Stringer
-			var damaged error // makes the exit code tell scripts what the output explains
+			var damaged error // sets the exit code; the output has the details
 			var text []string
 			for _, dir := range dirs {
 				d, found, err := t.inspectAny(dir, all)

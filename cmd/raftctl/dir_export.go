@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportLeftOut says how many commands of the log are missing in the backup of a directory's newest snapshot.
+// reportLeftOut prints how many commands in the log are missing from an export of the newest snapshot.
 func (t *tool) reportLeftOut(dir string, d *directory) {
 	saved := d.Snapshots[0].Last.Index
 	commands, restores, err := countAfter(dir, d.Group, saved)

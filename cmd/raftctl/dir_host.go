@@ -19,7 +19,7 @@ type hostDirectory struct {
 	LogBytes  int64        `json:"log_bytes"`
 	LiveBytes int64        `json:"live_bytes"`
 	Groups    []*directory `json:"groups"`
-	Damage    []damage     `json:"damage"` // to the shared log, or else that of all groups
+	Damage    []damage     `json:"damage"` // the damage to the shared log if any, or else to all groups
 	Notes     []string     `json:"notes,omitempty"`
 }
 

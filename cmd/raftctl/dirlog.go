@@ -68,7 +68,7 @@ object a line, with the data of entries in base64.`,
 	return c
 }
 
-// indexOf returns the entry that a record is about; 0: none.
+// indexOf returns the index of the entry that a record refers to, or 0.
 func indexOf(r *logmanager.Record) raft.Index {
 	if r.Kind == logmanager.RecordEntry {
 		return r.Entry.Index
@@ -142,7 +142,7 @@ func explainEntry(e *raft.Entry) string {
 		if err != nil {
 			return "members that this version can't read: " + err.Error()
 		}
-		c.Index = 0 // it is that of the entry
+		c.Index = 0 // the entry's index is printed already
 		return "members: " + c.String()
 	case raft.EntryNoop:
 		return "a leader begins its term"
@@ -181,7 +181,7 @@ func explainChunk(data []byte) string {
 	return fmt.Sprintf("piece %d of a backup, %d bytes", c.Number, len(c.Data))
 }
 
-// excerptBytes of a command are shown.
+// excerptBytes is how many bytes of a command are shown.
 const excerptBytes = 60
 
 // excerpt shows text as text, and anything else as hexadecimal numbers.

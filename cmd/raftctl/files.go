@@ -19,7 +19,7 @@ func newFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 	return replaceFile(name, write)
 }
 
-// incomplete is the error of a write whose output is worth keeping, under a name that says so.
+// incomplete wraps the error of a write whose partial output is kept, in a file with incompleteSuffix.
 type incomplete struct{ error }
 
 // Unwrap is for [errors.As].
@@ -33,7 +33,7 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(f.Name()) // fails if the file has its name
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	err = write(f)
 	var gaps error
 	if i, ok := errors.AsType[incomplete](err); ok {

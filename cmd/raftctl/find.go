@@ -14,9 +14,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// findOthers asks the members whose addresses were not named, at the URLs in their labels, and adds
-// their answers to a detailed view. If one fails, that is a note and no problem: this machine may
-// not reach what the members reach, and the leader says who is down.
+// findOthers asks the members whose addresses were not given, at the URLs in their labels, and adds their answers to a
+// detailed view. A failure is only a note, not a problem: this machine may not reach every member, and the leader
+// reports which are down.
 func (c *client) findOthers(ctx context.Context, v *view) {
 	tried := map[raft.PeerID]bool{}
 	// A member that is found may know of more members. The leader knows of all.
@@ -46,13 +46,13 @@ func (c *client) findOthers(ctx context.Context, v *view) {
 	}
 }
 
-// finder returns a client for the members that the guide knows, and that were neither asked nor
-// tried yet. It also returns their ids, by address.
+// finder returns a client for the members that c.guide lists, and that were not asked or tried yet. It also returns
+// their IDs, by address.
 func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[string]raft.PeerID) {
 	guide, ids := c.guide, map[string]raft.PeerID{}
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
-	if base, ok := clusterOfDirectory(guide); ok { // its labels are those of the whole processes
+	if base, ok := clusterOfDirectory(guide); ok { // the directory group's labels point to whole processes
 		for _, id := range guide.members() {
 			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
 				tried[id], finder.addrs = true, append(finder.addrs, addr)
@@ -79,10 +79,9 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	return finder, ids
 }
 
-// mayFollow returns why no request may go to the URL in a member's label, which was learned at the
-// URL from. A member writes its own labels, so a URL must lead to the host at which the group
-// reaches that member. And no secret may go there in plain text, even if the operator has sent it
-// that way to the first address.
+// mayFollow returns an error if raftctl must not follow the URL in a member's label, which it has read at the URL from.
+// A member writes its own labels, so the URL must have the same host as the member's Raft address. Except on loopback,
+// no secret is sent there in plain text, even if the operator has sent it that way to the first address.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
@@ -107,8 +106,8 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	return nil
 }
 
-// ignoreStaleAddrs turns the silent addresses into notes if labels have led to members, and all members
-// have answered. Those addresses are left over from machines that were replaced.
+// ignoreStaleAddrs turns the silent addresses into notes if some members were found through labels, and all members
+// have answered. Such addresses are left over from replaced machines.
 func (v *view) ignoreStaleAddrs() {
 	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.hosts, func(h *host) bool { return h.found }) {
 		return

@@ -13,10 +13,10 @@ type hostedGroup struct {
 	replica // a copy of best, with the state and the problems of the whole group
 
 	replicas []*replica // in the order of the addresses
-	// own is the largest set of replicas that are of one group. The others have another name, life or
-	// origin, so their terms and indexes mean nothing here.
+	// own is the largest set of replicas that belong to the same group. The others have another name, life ID or
+	// origin, so their terms and indexes are not comparable.
 	own  []*replica
-	best *replica // the one of own that knows most
+	best *replica // the most up-to-date replica in own
 }
 
 func newHostedGroup(replicas []*replica) *hostedGroup {
@@ -37,7 +37,7 @@ func newHostedGroup(replicas []*replica) *hostedGroup {
 	return g
 }
 
-// identity tells groups apart. Life and origin are empty if they are not known.
+// identity distinguishes groups, even of the same name. life and origin are empty if they are unknown.
 type identity struct {
 	name         raft.GroupID
 	life, origin string
@@ -67,7 +67,7 @@ func (r *replica) committed() raft.Index {
 	return r.Applied
 }
 
-// of returns what a member says about itself, or nil.
+// of returns the member's own report, or nil if it has not answered or is still starting.
 func (g *hostedGroup) of(id raft.PeerID) *replica {
 	for _, r := range g.own {
 		if r.host.ID == id && (r.status == nil || !r.status.Starting) {
@@ -77,13 +77,13 @@ func (g *hostedGroup) of(id raft.PeerID) *replica {
 	return nil
 }
 
-// split reports whether the group was founded twice, or has leaders that don't know each other.
+// split reports whether the group was bootstrapped twice, or has leaders that don't know each other.
 func (g *hostedGroup) split() bool {
 	return len(g.own) < len(g.replicas) || len(g.competingLeaders()) > 0
 }
 
-// competingLeaders reports leaders that don't count another leader as a member, as after the recovery of a
-// group whose majority was not lost.
+// competingLeaders returns a finding for each leader whose configuration lacks another leader. That happens after a
+// forced recovery of a group whose majority was not really lost.
 func (g *hostedGroup) competingLeaders() (list []finding) {
 	for _, a := range g.own {
 		for _, b := range g.own {

@@ -23,8 +23,8 @@ func isAbsent(err error) bool {
 	return ok && f.absent
 }
 
-// unanswered is the error if no member has answered. If no address was silent either, all of them
-// are Hosts without the group.
+// unanswered returns the error for a request that no member has answered. If silent is nil, all addresses are Hosts
+// without the group.
 func (c *client) unanswered(silent error) error {
 	if silent != nil {
 		return noAnswer(silent)
@@ -46,11 +46,11 @@ func isHost(status []byte) bool {
 }
 
 const (
-	pageGroups    = "2000"  // their problems have room in maxAnswerBytes
-	maxHostGroups = 1 << 20 // more than a Host starts
+	pageGroups    = "2000"  // a page of this size fits in maxAnswerBytes, even with problems
+	maxHostGroups = 1 << 20 // more groups than any Host runs
 )
 
-// getJSON keeps each text of the answer on one line, like [status.UnmarshalJSON].
+// getJSON fetches and decodes a JSON response. It escapes line breaks in strings, like [status.UnmarshalJSON].
 func getJSON[T any](ctx context.Context, c *client, addr, path string) (T, error) {
 	return getJSONWithin[T](ctx, readTime, c, addr, path)
 }
@@ -81,7 +81,7 @@ func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isCluster(addr, &s) { // taken for a Host, it would give a backup of only some groups
+	if isCluster(addr, &s) { // treating it as a Host would back up only some groups
 		return nil, failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
 			addr), "name only addresses of that cluster, and repeat the command")
 	}
@@ -110,8 +110,8 @@ func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
 	}
 }
 
-// oneCluster leaves out the processes that were named twice. It fails unless the others are of one
-// cluster, and have ids of their own.
+// oneCluster removes processes that were named twice. It fails unless the rest belong to one cluster, and have distinct
+// IDs.
 func oneCluster(hosts []*host) (distinct []*host, err error) {
 	for _, h := range hosts {
 		switch i := slices.IndexFunc(distinct, func(d *host) bool { return d.ID == h.ID }); {

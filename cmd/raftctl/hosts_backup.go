@@ -103,10 +103,10 @@ type backupFlags struct {
 	except         []string
 }
 
-// unheard returns the processes that are missing from the view, and whether they are enough to hide
-// a whole group. Fewer must not prevent a backup.
+// unheard returns the processes that are missing from the view, and whether they are enough to hide a whole group. If
+// they are not, they must not prevent a backup.
 func (v *view) unheard() (names string, mayHide bool) {
-	fewest := 0 // voters of any group
+	fewest := 0 // the smallest number of voters in any group
 	for _, g := range v.groups {
 		if n := len(g.Voters); n > 0 && (fewest == 0 || n < fewest) {
 			fewest = n
@@ -114,7 +114,7 @@ func (v *view) unheard() (names string, mayHide bool) {
 	}
 	missing := v.unasked()
 	names = join(missing, ", ")
-	if len(v.silent) > len(missing) { // some have none of the known groups, and so no known id
+	if len(v.silent) > len(missing) { // some are in no known group, so their IDs are unknown
 		names = strings.Join(slices.Sorted(maps.Keys(v.silent)), ", ")
 	}
 	return names, max(len(missing), len(v.silent)) >= max(fewest, 1)
@@ -211,7 +211,7 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 	})
 }
 
-// choose returns the groups of an archive that are to be restored: only one, or all but some.
+// choose returns the groups of an archive to restore: the group only, if it is set, or else all that are not in except.
 func (b *backupInput) choose(only raft.GroupID, except []string) ([]raft.GroupID, error) {
 	groups, err := without(b.archive.Groups, except)
 	switch {
@@ -228,7 +228,8 @@ func uploadOnce(b *backupfile.Backup) *upload {
 	return &upload{backup: &backupInput{Backup: b}, size: -1}
 }
 
-// verifyAll reads an archive to its end, unless it is a pipe that is to be restored.
+// verifyAll verifies the chosen groups of an archive. It skips a pipe that is about to be restored, which can be read
+// only once.
 func (t *tool) verifyAll(
 	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, yes bool,
 ) error {
@@ -242,8 +243,8 @@ func (t *tool) verifyAll(
 	return nil
 }
 
-// uploadAll calls restore for the chosen groups, also if it fails for some. If prepared, the caller
-// has changed something.
+// uploadAll calls restore for each chosen group, and continues after failures. prepared is true if the caller has
+// already changed the cluster.
 func (t *tool) uploadAll(
 	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
 	restore func(*backupfile.Backup) error,

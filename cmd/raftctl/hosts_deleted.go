@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reports returns what the Hosts say to package placement. One that does not answer is left out.
+// reports fetches GET /placement from all Hosts in the view. A Host that does not answer gets an empty report.
 func (c *client) reports(ctx context.Context, v *view) balance.Cluster {
 	c = c.forGroup("", c.addrs)
 	answers := make([]balance.Process, len(v.hosts))
@@ -53,7 +53,7 @@ func (c *client) dropDeleted(
 	}
 }
 
-// life returns the life of the group; 0: it has none.
+// life returns the life ID of the group, or 0 if it has none.
 func (g *hostedGroup) life() uint64 {
 	life, _ := strconv.ParseUint(g.Life, 16, 64)
 	return life

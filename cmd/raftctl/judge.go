@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Package clusterhealth merges what the replicas of a group say. This file adds what only raftctl
-// knows: which addresses it has asked, and what the details of a status show.
+// Package clusterhealth merges the reports of a group's replicas. This file adds what only raftctl knows: which
+// addresses it has asked, and the details of each status.
 
 type finding = adminjson.Finding
 
@@ -21,10 +21,12 @@ func found(id raft.PeerID, kind, format string, args ...any) finding {
 	return finding{Member: id, Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// evidence is what members must show to count as working. The zero value asks for none.
+// evidence is what members must show to be confirmed as working. The zero value requires nothing.
 type evidence struct {
-	applied map[raft.GroupID]raft.Index // by a member that answers
-	since   time.Time                   // the leader has heard any other member since then
+	// applied is the index in each group that a member which answers must have applied.
+	applied map[raft.GroupID]raft.Index
+	// since is the time after which the leader must have heard a member that does not answer.
+	since time.Time
 }
 
 // judge sets the findings and the state of each group.
@@ -56,8 +58,8 @@ func (v *view) judge(wanted evidence) {
 	}
 }
 
-// mismatchedReplicas returns the members whose answers don't fit those of the others. A list of groups has no
-// origins, so there any second leader may be that of another group.
+// mismatchedReplicas returns a finding for each replica whose report contradicts the others. A list of groups has no
+// origins, so in a view that is not detailed, any second leader may belong to another group.
 func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	if v.detailed {
 		list = g.competingLeaders()
@@ -75,8 +77,8 @@ func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	return list
 }
 
-// absent returns why a member has said nothing about its group. In a detailed view that is no
-// fault, because the leader says when it has last heard each member.
+// absent returns the finding for a member that has not reported on its group. In a detailed view there is none, because
+// the leader reports when it last heard each member.
 func (v *view) absent(id raft.PeerID) finding {
 	switch {
 	case v.detailed:
@@ -89,7 +91,7 @@ func (v *view) absent(id raft.PeerID) finding {
 		"has not answered: see that it runs, and name its address")
 }
 
-// whyNoLeader counts the voters that answer, in a detailed view.
+// whyNoLeader counts the voters that answer, to explain why the group has no leader. It needs a detailed view.
 func (g *hostedGroup) whyNoLeader() string {
 	var count health.Headcount
 	var silent, mayLead, empty []raft.PeerID
@@ -140,7 +142,7 @@ func (g *hostedGroup) witnessHasLog() bool {
 // doubt returns which of the wanted evidence a member lacks, or the zero finding.
 func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	switch r := g.of(id); {
-	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't tell the leader
+	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't report this to the leader
 		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
 			r.Applied, g.committed())
 	case r == nil && v.detailed && !slices.Contains(g.Unconfirmed, id):
@@ -154,7 +156,7 @@ func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	return finding{}
 }
 
-// waitingMayHelp reports whether all addresses answer, and no group has anything worse than doubts.
+// waitingMayHelp reports whether all addresses answer, and the only problems are unconfirmed members.
 func (v *view) waitingMayHelp() bool {
 	return len(v.silent) == 0 && !slices.ContainsFunc(v.groups, func(g *hostedGroup) bool {
 		return len(g.Problems) > 0 && g.Problems[0].Kind != health.Unconfirmed
@@ -166,8 +168,7 @@ func (v *view) sound() bool {
 	return !slices.ContainsFunc(v.groups, func(g *hostedGroup) bool { return len(g.Problems) > 0 })
 }
 
-// problems has one line for each thing that an operator should know. Of many groups, those with the
-// same problem share a line.
+// problems returns one line for each problem. Groups that have the same problem share a line.
 func (v *view) problems() []string {
 	if len(v.hosts) == 0 {
 		return nil // nobody answers, which is an error
@@ -237,7 +238,7 @@ func spareText(spare int) string {
 	return fmt.Sprintf("has %d voters to spare", spare)
 }
 
-// check makes the exit code tell scripts whether a process may be stopped.
+// check implements --check. It returns an error unless all groups are healthy, with the given number of spare voters.
 func (v *view) check(spare uint) error {
 	problems, details := len(v.problems()), "see the output"
 	if !v.detailed {

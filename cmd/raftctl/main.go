@@ -114,7 +114,7 @@ type failure struct {
 	Changed string // no, yes or maybe
 	Next    string
 	code    int
-	local   bool // the cause is at one address, so another one may succeed
+	local   bool // the cause is specific to one address, so another may succeed
 	absent  bool // the process at that address does not have the group
 	partly  bool // Text says which part of the change was made
 }
@@ -147,7 +147,7 @@ func failed(err error, next string) error {
 	return &failure{Text: err.Error(), Changed: "no", Next: next, code: exitFailed}
 }
 
-// action makes a function the body of a command. Its errors are not about the command line.
+// action adapts f to cobra. It wraps errors in a failure, so that they are not reported as usage errors.
 func action(f func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		err := f(c.Context(), args)

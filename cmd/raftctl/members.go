@@ -43,7 +43,8 @@ For a cluster one address is enough. It also shows zones, the directory, and the
 	return c
 }
 
-// examine surveys one group, Hosts, or a cluster. It returns a report also after an error.
+// examine returns the report on one group, Hosts, or a cluster, and the function for --check. It returns a report even
+// with an error.
 func (c *client) examine(ctx context.Context) (_ fmt.Stringer, check func(uint) error, _ error) {
 	v, err := c.look(ctx)
 	if errors.Is(err, errHost) {

@@ -39,7 +39,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 	return all
 }
 
-// limited adds a flag for how long an operation may take, and holds the command to it.
+// limited adds the flag --timeout to a command, and enforces it.
 func (t *tool) limited(c *cobra.Command) *cobra.Command {
 	c.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after this time (default 1h)")
 	do := c.RunE

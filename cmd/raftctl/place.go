@@ -128,7 +128,8 @@ type placed struct {
 	placement.Plan
 }
 
-// placing gives a command the body that shows a plan, or runs it. A cluster plans by itself.
+// placing sets the body of a placement command: it shows the plan from makePlan, or runs it with --yes. For a cluster,
+// which plans by itself, it calls inCluster instead.
 func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan planner) *cobra.Command {
 	var yes bool
 	var parallel int
@@ -136,7 +137,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	c.Flags().DurationVar(&patience, "patience", 30*time.Second,
 		"how long a step may go without progress, as while a snapshot is saved or restored")
 	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
-	c.Flags().String("group", "", "") // known, so that it is refused with a reason
+	c.Flags().String("group", "", "") // defined only so that it can be rejected with a reason
 	c.Flags().Lookup("group").Hidden = true
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("group") {
@@ -178,7 +179,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	return yesFlag(t.limited(c), &yes)
 }
 
-// whyNoPlan says what to use instead if the addresses are those of a single group.
+// whyNoPlan returns err, or advice on what to use instead if the addresses belong to a single group.
 func (t *tool) whyNoPlan(ctx context.Context, err error) error {
 	if _, hostsErr := t.lookAtHosts(ctx); hostsErr == nil {
 		return err
@@ -217,8 +218,8 @@ func (w withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.next.RoundTrip(r)
 }
 
-// runPlan shows progress in one line on a terminal, and elsewhere in a line for each step. It
-// changes the plan to what was done.
+// runPlan runs a plan, and updates it to the steps actually taken. It shows progress in a single line on a terminal,
+// and otherwise in one line per step.
 func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement.Plan) error {
 	var line atomic.Pointer[string]
 	line.Store(new(string))

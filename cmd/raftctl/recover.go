@@ -112,8 +112,8 @@ func (t *tool) finishRecovery(r *recovery) error {
 	return t.print(r, r.String())
 }
 
-// refuseIfLed fails if a running member knows a leader of the directory's group. No answer is no
-// obstacle: the members should be stopped.
+// refuseIfLed fails if a running member knows a leader of the group in d. It succeeds if no member answers, because the
+// members should be stopped.
 func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
 	if c.connect() != nil {
 		return nil
@@ -131,12 +131,12 @@ func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
 	return nil
 }
 
-// recovery is what the command decides and does.
+// recovery is the plan and the result of raftctl dir recover for one group.
 type recovery struct {
 	Changed     bool         `json:"changed"`
 	Survivor    raft.PeerID  `json:"survivor"`
 	Dir         string       `json:"dir"`
-	Members     string       `json:"members"` // from now on
+	Members     string       `json:"members"` // the configuration after the recovery
 	Lost        []string     `json:"lost"`    // the members that must never start again with their data
 	Directories []*directory `json:"directories"`
 	// Witness is the witness whose entries are appended to the survivor's log, if any.
@@ -150,7 +150,8 @@ type recovery struct {
 	unusedLogs []string
 }
 
-// decide chooses the survivor and the voters, unless there is no need to lose anything.
+// decide chooses the survivor and the new voters. It fails if a majority still has its data, or if no data directory is
+// usable.
 func (r *recovery) decide(voters []raft.Peer) error {
 	if err := r.checkSameGroup(); err != nil {
 		return err
@@ -221,7 +222,7 @@ func (d *directory) usable() bool {
 	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0 && !d.Witness
 }
 
-// counts reports whether the member has a vote, or needs none.
+// counts reports whether the member is not a voter in c, or is a voter whose vote counts with this data directory.
 func (d *directory) counts(c *raft.Configuration) bool {
 	return !c.IsVoter(d.ID) || c.Counts(d.ID, d.report.HardState.Incarnation)
 }
@@ -260,7 +261,7 @@ func (r *recovery) checkSameGroup() error {
 	return nil
 }
 
-// ofOtherLife reports whether two logs have different histories, so that their lengths say nothing.
+// ofOtherLife reports whether two logs have different life IDs or origins, so that their lengths are not comparable.
 func (d *directory) ofOtherLife(than *directory) bool {
 	a, b := &d.report.Configuration, &than.report.Configuration
 	differ := func(x, y uint64) bool { return x != 0 && y != 0 && x != y }
@@ -275,7 +276,7 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 		n := 0
 		for _, d := range r.Directories {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
-			// Such a witness would be elected, and could bring nobody up to date.
+			// A witness whose log starts after the survivor's ends would be elected, but could bring nobody up to date.
 			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
 			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++
@@ -303,7 +304,7 @@ func (r *recovery) strangersToSurvivor() string {
 	return strings.Join(ids, ", ")
 }
 
-// comparison lists the directories with what decides.
+// comparison lists the data directories with their last entries, and marks the survivor's.
 func (r *recovery) comparison() string {
 	var b strings.Builder
 	for _, d := range r.Directories {

@@ -35,9 +35,9 @@ func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
 type hostRecovery struct {
 	Changed   bool                       `json:"changed"`
 	Recovered map[raft.GroupID]*recovery `json:"recovered"`
-	Intact    []raft.GroupID             `json:"intact"` // they have a majority, and are left alone
-	Stuck     map[raft.GroupID]string    `json:"stuck"`  // they can't be recovered, and why
-	Lost      []string                   `json:"lost"`   // processes of the recovered groups
+	Intact    []raft.GroupID             `json:"intact"` // the groups that have a majority, and are left alone
+	Stuck     map[raft.GroupID]string    `json:"stuck"`  // the groups that can't be recovered, and why
+	Lost      []string                   `json:"lost"`   // the lost processes of the recovered groups
 
 	hosts []*hostDirectory
 }
@@ -146,7 +146,7 @@ func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	if c.connect() != nil {
 		return nil
 	}
-	v, _ := c.lookAtHosts(ctx) // no answer is no obstacle
+	v, _ := c.lookAtHosts(ctx) // it is fine if no process answers
 	for _, h := range v.hosts {
 		for _, g := range h.replicas {
 			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {

@@ -28,7 +28,7 @@ type groupReport struct {
 	Answers  []*status         `json:"answers"`
 	Silent   map[string]string `json:"silent"`
 	Problems []string          `json:"problems"`
-	Notes    []string          `json:"notes,omitempty"`  // about addresses; they are no problems
+	Notes    []string          `json:"notes,omitempty"`  // remarks about addresses, which are not problems
 	Health   *adminjson.Health `json:"health,omitempty"` // the verdict of the leader
 
 	group *hostedGroup
@@ -103,8 +103,8 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 		cmp.Or(m.LastHeard, "-")}
 }
 
-// conclusion returns the lines below the table of members. It leaves out the leader's count of
-// spare voters if there are problems and the leader knows of none.
+// conclusion returns the lines below the table of members. It omits the leader's count of spare voters if raftctl has
+// found problems, but the leader knows of none.
 func (r *groupReport) conclusion() (lines []string) {
 	if h := r.Health; h != nil {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
@@ -120,7 +120,7 @@ func (r *groupReport) conclusion() (lines []string) {
 			health.Size(w.Bytes), limit))
 	}
 	for _, f := range r.group.Warnings {
-		if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // else it was asked directly
+		if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // skip that warning if the member has answered itself
 			lines = append(lines, "warning: "+f.String())
 		}
 	}
@@ -142,8 +142,7 @@ func (r *groupReport) conclusion() (lines []string) {
 	return append(lines, "no problems found")
 }
 
-// described returns the version and the labels of a member as cells of a table, if any member has
-// some.
+// described returns the version and labels of a member as table cells. It returns nil if no member has any.
 func (s *status) described(id raft.PeerID) (cells []string) {
 	for _, d := range s.Descriptions {
 		if cells = []string{"-", "-"}; d.ID != id {

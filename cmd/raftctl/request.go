@@ -28,9 +28,9 @@ type request struct {
 	path       string
 	parameters url.Values
 	upload     *upload // nil: the parameters are the body
-	harmless   bool    // it changes nothing, even if the response is lost
-	host       bool    // it is for a whole Host, and not for a group
-	// before may refuse the request, given the status of the member that is about to get it.
+	harmless   bool    // the request changes nothing, so a lost response does not matter
+	host       bool    // the request is for a whole Host, not for a group
+	// before, if set, may veto the request, given the status of the member that is about to receive it.
 	before func(*status) error
 }
 
@@ -46,8 +46,8 @@ func (r *request) unconfirmed(err error) error {
 	return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
 }
 
-// call posts a request, and returns the answer if that confirms the result. Status 200 alone does
-// not: any server can send it.
+// call posts a request, and decodes the response. It fails unless confirms accepts the response, because any server
+// could answer with status 200.
 func call[T any](
 	ctx context.Context, c *client, r request, confirms func(T) bool,
 ) (answer T, raw json.RawMessage, err error) {
@@ -133,10 +133,10 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 	return nil, c.unanswered(silent)
 }
 
-// probe fails if an address is frozen. That has to be known beforehand: a frozen process accepts a
-// request and may carry it out later, so no other member could be asked. The addresses that are
-// left share the time that is left. The status is nil if the address answered with something else.
-// It fails as well if the address is a Host, and --group names none of its groups.
+// probe fetches the status at addr, and fails if the process is frozen. That must be known before a request is sent: a
+// frozen process accepts it and may execute it later, so no other member could be tried. left is the number of
+// addresses that share the remaining time. probe also fails if addr is a Host, and --group names none of its groups.
+// After any other error, it returns a nil status and no error.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {
@@ -154,7 +154,7 @@ func (c *client) probe(ctx context.Context, addr string, left int) (*status, err
 	return s, nil
 }
 
-// send reports whether it got a connection. Without one nothing was sent.
+// send posts a request to one address. If connected is false, nothing was sent.
 func (c *client) send(
 	ctx context.Context, addr string, r request,
 ) (_ *http.Response, connected bool, _ error) {

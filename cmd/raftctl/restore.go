@@ -135,12 +135,12 @@ func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, er
 	return raw, err
 }
 
-// upload offers a backup to one member after the other.
+// upload is a backup that may be sent to several members in turn, until one accepts it.
 type upload struct {
 	backup *backupInput
-	size   int64 // -1: not known
+	size   int64 // -1 if unknown
 	sent   meter
-	offer  *offer // the latest, if the backup is a pipe
+	offer  *offer // the latest attempt, if the backup is a pipe
 }
 
 // body returns the backup from its first byte.
@@ -177,7 +177,7 @@ func (u *upload) progress(context.Context) string {
 // body of a request after that was refused.
 type offer struct {
 	r     io.Reader
-	state atomic.Int32 // 0: open
+	state atomic.Int32 // 0 at first, then taken or withdrawn
 }
 
 const (

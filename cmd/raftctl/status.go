@@ -19,7 +19,7 @@ type status struct {
 // MarshalJSON returns what the member has answered.
 func (s *status) MarshalJSON() ([]byte, error) { return s.raw, nil }
 
-// UnmarshalJSON keeps each text of a member on one line, so that it can't add a row to a table.
+// UnmarshalJSON decodes a status. It escapes line breaks in strings, so that a member can't inject rows into a table.
 func (s *status) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal([]byte(oneLine.Replace(string(data))), &s.Status)
 }
@@ -32,7 +32,7 @@ func (s *status) names() string {
 	return strings.Join(list, ", ")
 }
 
-// roleOf returns what to call a member that has a role. A witness is usually a voter that follows.
+// roleOf returns the role to display for a member. For a witness it omits the usual roles, voter and follower.
 func roleOf(m *adminjson.Member, role string) string {
 	switch {
 	case !m.Witness:
@@ -74,8 +74,8 @@ func (s *status) asHost(addr string) *host {
 	return &host{Process: adminjson.Process{ID: s.ID}, addr: addr, replicas: []*replica{r}}
 }
 
-// silence is for how long a leader without a verdict may hear nothing from a member. Leaders
-// usually hear from everybody ten times a second.
+// silence is how long a member may be unheard before raftctl reports it, if the leader's release gives no health
+// verdict. Leaders usually hear from each member ten times a second.
 const silence = 2 * time.Second
 
 // verdict returns the member's verdict. If its release gives none, the problems are gathered from

@@ -13,23 +13,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// view is groups as their processes see them. A member that is asked about one group counts as a
-// Host that has only this group.
+// view combines the reports of the processes that raftctl has asked. A member that is asked about one group counts as a
+// Host with only that group.
 type view struct {
 	at       time.Time
 	detailed bool // there is one group, and each of its replicas has a status
 	hosts    []*host
 	silent   map[string]string // the addresses without an answer, and why
-	notes    []string          // about addresses; they are no problems
-	groups   []*hostedGroup    // by id
+	notes    []string          // remarks about addresses, which are not problems
+	groups   []*hostedGroup    // sorted by ID
 }
 
 // host is a process that has answered.
 type host struct {
 	adminjson.Process
-	addr     string        // at which it was asked
-	user     *url.Userinfo // with which; nil: none
-	found    bool          // its address is from a label
+	addr     string        // the URL at which the process was asked
+	user     *url.Userinfo // the credentials used; may be nil
+	found    bool          // addr comes from a member's label
 	replicas []*replica
 }
 
@@ -79,7 +79,8 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// askMember returns nil for a Host without the group. If it should have it, the leader misses it.
+// askMember fetches a member's status. It returns nil for a Host without the group: if that Host is a member, the
+// leader reports it as silent.
 func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
@@ -133,9 +134,9 @@ const (
 	confirmPause = 100 * time.Millisecond
 )
 
-// surveyFrom goes on from the result of [client.look]: to all groups, if the addresses are Hosts
-// and no group is named. It looks again while some members are neither known to work nor known not
-// to. Those that remain so are problems.
+// surveyFrom continues from the result of [client.look]. If the addresses are Hosts and no group is named, it asks
+// about all groups. It polls for up to confirmTime while members are unconfirmed, and reports any that remain so as
+// problems.
 func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, error) {
 	look := c.look
 	if errors.Is(err, errHost) {

@@ -24,10 +24,10 @@ func refuseUnknown(c *cobra.Command) {
 	}
 }
 
-// refuseEmpty refuses what an unset variable leaves on a command line, wherever the command would
-// do something else without it: transfer to any voter, or change the group in RAFTCTL_ADDR.
+// refuseEmpty rejects empty arguments and flags, as an unset shell variable produces. The command would otherwise use a
+// default, such as transferring to any voter, or changing the group in RAFTCTL_ADDR.
 func refuseEmpty(c *cobra.Command, args []string) error {
-	if c.Name() == cobra.ShellCompRequestCmd { // it is asked to complete an empty word
+	if c.Name() == cobra.ShellCompRequestCmd { // shell completion passes an empty word
 		return nil
 	}
 	if i := slices.IndexFunc(args, func(a string) bool { return strings.TrimSpace(a) == "" }); i >= 0 {

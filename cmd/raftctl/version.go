@@ -10,9 +10,9 @@ import (
 const release = 8
 
 var (
-	// tagged is a version that names a release, and no commit after or before one.
+	// tagged matches the version of a release, but not a pseudo-version or pre-release.
 	tagged = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
-	// pseudoVersion ends in the commit. Go makes one for a commit without a tag.
+	// pseudoVersion matches the version that Go gives to an untagged commit, and captures the commit.
 	pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 )
 
