@@ -12,13 +12,13 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Chaos applies commands for d, 0 means a minute, while members crash and restart, take snapshots,
-// hand over leadership, and lose each other, messages and power. Then it makes everything work
-// again, starts all members and calls [Group.SameState].
+// Chaos applies commands for the duration d, or for a minute if d is 0. Meanwhile members crash and restart, take
+// snapshots, transfer leadership and are partitioned, messages are lost, and the power fails. Then Chaos heals all
+// faults, starts all members and calls [Group.SameState].
 //
-// The same seed gives the same run; 0 draws another one each time. A failure prints how to repeat
-// it. On a busy machine that may take several attempts, because Go preempts goroutines. In a
-// parallel test, and with the race detector, a run can't be repeated exactly.
+// The same seed gives the same run. With seed 0, Chaos picks a new seed each time. A failure prints how to repeat the
+// run. On a busy machine that may take several attempts, because Go preempts goroutines. In a parallel test, and with
+// the race detector, a run can't be repeated exactly.
 func (g *Group) Chaos(seed uint64, d time.Duration) {
 	g.t.Helper()
 	if d == 0 {
@@ -33,7 +33,7 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 	}
 	repeated = slices.Concat(repeated, withoutKeys(g.members[0].observer.machine, repeated))
 	c := &chaos{Group: g, rng: g.begin(seed), repeated: repeated}
-	// A long run has longer breaks, so that it does not take much longer than a short one.
+	// A long run pauses longer between steps, so that it does not take much more real time than a short run.
 	pause := max(50*time.Millisecond, d/5000)
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(time.Duration(c.rng.Int64N(int64(2 * pause))))
@@ -51,12 +51,14 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 
 type chaos struct {
 	*Group
-	rng      *rand.Rand
-	repeated [][]byte       // the commands, unless the test makes them
-	pending  sync.WaitGroup // commands and requests
+	rng *rand.Rand
+	// repeated are the commands to choose from, unless the test uses WithCommands.
+	repeated [][]byte
+	// pending counts the commands and admin requests that are in flight.
+	pending sync.WaitGroup
 }
 
-// load submits a few commands to any member.
+// load submits up to three commands to random members.
 func (c *chaos) load() {
 	for range 1 + c.rng.IntN(3) {
 		m, cmd := c.any(), c.next()
@@ -66,7 +68,7 @@ func (c *chaos) load() {
 	}
 }
 
-// submit passes a command to a member, and does not wait for it.
+// submit passes a command to a member without waiting for the result.
 func (c *chaos) submit(m *member, cmd []byte) {
 	n := m.node
 	if !m.observer.NeedsTrial(cmd) {
@@ -74,7 +76,7 @@ func (c *chaos) submit(m *member, cmd []byte) {
 		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
 		return
 	}
-	c.pending.Go(func() { // Submit would skip the trial
+	c.pending.Go(func() { // Submit would skip the trial run that typed.Atomic requires
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_, _ = n.Apply(ctx, cmd) // the member may crash
@@ -90,7 +92,7 @@ func (c *chaos) next() []byte {
 
 func (c *chaos) any() *member { return c.members[c.rng.IntN(len(c.members))] }
 
-// fault does something that a group must stand.
+// fault injects or heals one random fault that a group must tolerate.
 func (c *chaos) fault() {
 	c.t.Helper()
 	m := c.any()
@@ -117,7 +119,7 @@ func (c *chaos) fault() {
 	}
 }
 
-// ask requests a snapshot or a transfer of leadership, and does not wait for it.
+// ask requests a snapshot or a leadership transfer without waiting for the result.
 func (c *chaos) ask(m *member, snapshot bool) {
 	n := m.node
 	if n == nil {

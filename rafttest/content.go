@@ -63,7 +63,7 @@ func (c *content) AddFile(name, path string) (err error) {
 	return err
 }
 
-// String returns all of it, to compare it.
+// String returns the stream and all files as one string, so that snapshots can be compared.
 func (c *content) String() string {
 	var b strings.Builder
 	b.Write(c.stream)

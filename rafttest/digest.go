@@ -48,8 +48,8 @@ func (c *checker) digestsDiffer(first *trial) string {
 	return ""
 }
 
-// pinDigest returns a function that writes the digest of this moment. That gives nil after an
-// error, which only leaves a member out of a comparison.
+// pinDigest captures the current state of m, and returns a function that writes its digest. The function returns nil
+// after an error. Such an error is no mistake: Node.Verify only leaves that member out of its comparison.
 func pinDigest(m fsm.StateMachine) func() *content {
 	s, err := m.(fsm.Digester).Digest()
 	return func() *content {

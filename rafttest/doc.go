@@ -23,8 +23,8 @@
 //	job, err := enqueue.Do(ctx, g.Node("n1"), "payload")
 //	g.Chaos(0, time.Minute)
 //
-// Slips that all members make alike, such as a lost change to a value of a typed.Map, get a note in
-// the test's log. [WithStrictChecks] makes them fail the test.
+// Likely bugs that have the same effect on all members, such as a lost change to a value of a typed.Map, are reported
+// in the test's log. [WithStrictChecks] makes them fail the test.
 //
 // [Schema] fails for an edit of such an application that would break a rolling upgrade, a rollback
 // or old snapshots.

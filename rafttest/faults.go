@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Crash ends members as a loss of power does: of what was not synced to disk, any part may be lost.
-// [Group.Restart] starts them again. Without ids it crashes all.
+// Crash stops members as a power loss would: any part of the data that was not synced to disk may be lost.
+// [Group.Restart] starts them again. Without IDs, Crash stops all members.
 func (g *Group) Crash(id ...raft.PeerID) {
 	g.t.Helper()
 	var down []*member
@@ -33,9 +33,8 @@ func (g *Group) PowerLoss() {
 	g.Crash()
 }
 
-// Restart starts members that are down, with a new state machine and what is on their disk. Members
-// that are running are first stopped with [node.Node.Stop]. Without ids it starts all that are
-// down.
+// Restart starts members that are down, each with a new state machine and the data on its disk. Listed members that
+// are running are first stopped with [node.Node.Stop]. Without IDs, Restart starts all members that are down.
 func (g *Group) Restart(id ...raft.PeerID) {
 	g.t.Helper()
 	for _, m := range g.chosen(id) {
@@ -51,7 +50,7 @@ func (g *Group) Restart(id ...raft.PeerID) {
 	}
 }
 
-// chosen returns the members with these ids; without ids, all.
+// chosen returns the members with the given IDs, or all members if there are no IDs.
 func (g *Group) chosen(id []raft.PeerID) (all []*member) {
 	g.t.Helper()
 	if len(id) == 0 {
@@ -86,7 +85,7 @@ func (g *Group) Heal() {
 	g.SlowDisk(0)
 }
 
-// SlowDisk makes each write to the log take that long. Without ids it is for all members.
+// SlowDisk delays each write to the log of the given members. Without IDs, it applies to all members.
 func (g *Group) SlowDisk(delay time.Duration, id ...raft.PeerID) {
 	g.t.Helper()
 	for _, m := range g.chosen(id) {
@@ -94,8 +93,8 @@ func (g *Group) SlowDisk(delay time.Duration, id ...raft.PeerID) {
 	}
 }
 
-// resetLinks makes the network as it usually is: fast, but no two members do anything at the same
-// moment.
+// resetLinks restores the default network: fast, but with random delays, so that no two members act at the same
+// instant.
 func (g *Group) resetLinks() {
 	g.setLinks(transport.Link{DelayMin: 100 * time.Microsecond, DelayMax: time.Millisecond})
 }

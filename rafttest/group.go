@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// patience is how long, in virtual time, the group may take for anything.
+// waitLimit is the timeout, in virtual time, for anything that the test waits for.
 const patience = time.Minute
 
 // Group is a group of members in virtual time.
@@ -32,24 +32,30 @@ type Group struct {
 	journal journal
 	queries queries
 	panics  refusedPanics
-	later   *later   // of the last SameState; nil: none
-	alone   bool     // see isAlone
-	applied [][]byte // the commands given to Apply
-	replay  string   // how to repeat the last Chaos
-	checked int      // how many events SameState has checked
-	empty   string   // the state of a new machine
-	noted   notes    // those that were logged
+	// delayed is the check that the last SameState has prepared for the end of the test. It may be nil.
+	later *later
+	alone bool
+	// applied are the commands that the test has passed to Apply.
+	applied [][]byte
+	// replay is appended to failure messages, and says how to repeat the last call of Chaos.
+	replay string
+	// checked is the number of events that SameState has checked.
+	checked int
+	// empty is the state of a new state machine, captured before any member started.
+	empty string
+	// noted are the notes that were already reported, so that none is reported twice.
+	noted notes
 }
 
-// settings are what a test says about the state machine and the members.
+// settings are the state machine factory and the Options of a test.
 type settings struct {
 	machine  func() fsm.StateMachine
-	options  func(*node.Options)                // nil: no changes
-	command  func(*rand.Rand) []byte            // for Chaos; nil: those that were applied
-	state    func(machine fsm.StateMachine) any // what must be equal; nil: the snapshots
-	model    func() Model                       // nil: none
-	sessions bool                               // see WithSessions
-	strict   bool                               // see WithStrictChecks
+	options  func(*node.Options)                // set by WithOptions, or nil
+	command  func(*rand.Rand) []byte            // set by WithCommands, or nil
+	state    func(machine fsm.StateMachine) any // set by WithState, or nil
+	model    func() Model                       // set by WithModel, or nil
+	sessions bool                               // set by WithSessions
+	strict   bool                               // set by WithStrictChecks
 }
 
 // Option changes how a group is tested.
@@ -60,13 +66,13 @@ type Option func(*settings)
 // so that restarts and members that lag behind use them.
 func WithOptions(f func(o *node.Options)) Option { return func(s *settings) { s.options = f } }
 
-// WithCommands makes the commands that [Group.Chaos] and [Simulate] apply. They must depend only on
-// r. By default Chaos repeats, in random order, the commands that the test has given to
-// [Group.Apply], or else all that the group has applied.
+// WithCommands sets the function that generates the commands for [Group.Chaos] and [Simulate]. The commands must
+// depend only on r. By default Chaos repeats, in random order, the commands that the test has given to [Group.Apply],
+// or, if there are none, all commands that the group has applied.
 //
-// Let them name few things, such as three keys and two clients. Commands that refer to something by
-// a random number mostly miss it, and then they test little. To see what no command has reached,
-// run go test with -coverprofile.
+// Let the commands refer to few things, such as three keys and two clients. Commands with random IDs mostly refer to
+// something that does not exist, and then they test little. To see which code no command has reached, run go test with
+// -coverprofile.
 func WithCommands(f func(r *rand.Rand) []byte) Option { return func(s *settings) { s.command = f } }
 
 // WithState says what must be equal if two state machines have the same state. By default that is
@@ -82,26 +88,25 @@ func WithState(f func(machine fsm.StateMachine) any) Option {
 	return func(s *settings) { s.state = f }
 }
 
-// Model says what is wrong with the result of a command, or returns nil. It gets all commands in
-// the order of the log, and keeps what it needs to know in variables of its own.
+// Model returns an error if the result of a command is wrong, and nil otherwise. It is called for all commands in log
+// order, and keeps its own state, for example in the variables of a closure.
 type Model func(e raft.Entry, result any) error
 
 // WithModel checks all results with a model: usually the simplest code that does the same as the
 // state machine, or an older version of it. The function is called often, and returns a new model
 // each time.
 //
-// Each command takes effect between its call and its return, in the order of the log: the library
-// sees to that. So if the model accepts the results in that order, they are linearizable.
+// The library guarantees that each command takes effect between its call and its return, in log order. So if the model
+// accepts the results in that order, they are linearizable.
 func WithModel(f func() Model) Option { return func(s *settings) { s.model = f } }
 
-// New starts a group of members n1, n2 and so on. It must be called within [synctest.Test], with
-// the t that its function gets. They are stopped when the test ends. Until then one goroutine runs
-// at a time, and crypto/rand gives the same numbers in each run, so that failures can be repeated.
-// Parallel tests do without that.
+// New starts a group of members n1, n2 and so on. It must be called within [synctest.Test], with the t of the inner
+// function. The members are stopped when the test ends. Until then only one goroutine runs at a time, and crypto/rand
+// returns the same numbers in each run, so that failures can be repeated. Neither applies in a parallel test.
 //
-// The function makes an empty state machine; for package typed it is App.NewMachine. Each member
-// gets a new one whenever it starts, and [Group.SameState] makes more. If they have a method Close,
-// it is called when they are no longer used. Members use all their optional interfaces but
+// The function machine returns an empty state machine; for package typed, pass App.NewMachine. Each member gets a new
+// state machine whenever it starts, and [Group.SameState] creates more. If a state machine has a Close method, it is
+// called when the machine is no longer used. Members use all optional interfaces of a state machine except
 // [fsm.Durable], which only SameState checks.
 func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Option) *Group {
 	t.Helper()
@@ -129,12 +134,13 @@ func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Opt
 	return g
 }
 
-// inBubble reports whether t belongs to a bubble, and the caller is in one.
+// inBubble reports whether both t and the calling goroutine belong to a synctest bubble.
 func inBubble(t testing.TB) (yes bool) {
-	defer func() { _ = recover() }() // synctest.Wait panics outside
+	defer func() { _ = recover() }() // synctest.Wait panics outside a bubble
 	synctest.Wait()
 	yes = true
-	// In a bubble Deadline panics. The t outside has a deadline, and would stop the members too late.
+	// Deadline panics if t belongs to a bubble, and yes stays true. The outer t must be rejected, because its cleanup
+	// would stop the members only after the bubble has ended.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		_, outside := t.Deadline()
 		yes = !outside
@@ -142,8 +148,8 @@ func inBubble(t testing.TB) (yes bool) {
 	return yes
 }
 
-// Node returns a member, to call whatever the group has no method for. It is nil while the member
-// is down, and a new one after a restart.
+// Node returns a member's node, for calls that Group has no method for. It returns nil while the member is down, and a
+// new node after a restart.
 func (g *Group) Node(id raft.PeerID) *node.Node {
 	g.t.Helper()
 	return g.member(id).node
@@ -156,8 +162,8 @@ func (g *Group) Machine(id raft.PeerID) fsm.StateMachine {
 	return g.member(id).observer.machine
 }
 
-// Leader returns the member that leads a majority. It waits until there is one, and fails the test
-// if there can't be.
+// Leader returns the leader that a majority follows. It waits up to a minute of virtual time for such a leader, and
+// then fails the test.
 func (g *Group) Leader() raft.PeerID {
 	g.t.Helper()
 	var lead raft.PeerID
@@ -166,7 +172,7 @@ func (g *Group) Leader() raft.PeerID {
 			if m.node.Status().Role != node.Leader {
 				continue
 			}
-			// One that was cut off may still believe that it leads, but can't confirm it.
+			// A partitioned leader may still believe that it leads, but it can't complete a linearizable read.
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			_, err := m.node.Read(ctx)
 			cancel()
@@ -222,7 +228,7 @@ func (g *Group) running() (all []*member) {
 	return all
 }
 
-// wait returns once ok does. It fails the test with the problem if that takes too long.
+// wait polls until ok returns true. After waitLimit it fails the test with problem as the message.
 func (g *Group) wait(problem string, ok func() bool) {
 	g.t.Helper()
 	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
@@ -232,7 +238,7 @@ func (g *Group) wait(problem string, ok func() bool) {
 	}
 }
 
-// describe returns a line for each member, and what its state machine waits for.
+// describe returns a status line for each member, which also names any state machine call that is stuck.
 func (g *Group) describe() string {
 	var b strings.Builder
 	for _, m := range g.members {
@@ -255,13 +261,13 @@ func (g *Group) describe() string {
 	return b.String()
 }
 
-// fail ends the test.
+// fail fails the test at once, and appends how to repeat the run.
 func (g *Group) fail(format string, args ...any) {
 	g.t.Helper()
 	g.t.Fatal("rafttest: " + fmt.Sprintf(format, args...) + g.replay)
 }
 
-// stop ends all members, so that none of their goroutines stays in the bubble.
+// stop stops all members, so that none of their goroutines stays in the bubble, and runs the final checks.
 func (g *Group) stop() {
 	running := g.running()
 	for _, m := range running {
@@ -283,16 +289,17 @@ func (g *Group) stop() {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 	if left := leftBehind(); left != "" {
-		// No error, because a cleanup from before New may still stop them. If not, the log is shown.
+		// This is not an error, because a cleanup that was registered before New may still stop the goroutines. If
+		// none does, the test fails and prints this line.
 		g.t.Log("rafttest: all members have stopped, but other goroutines are still there. If this " +
 			"test ends with \"deadlock: main bubble goroutine has exited\", it is because of them. Stop " +
 			"those of a state machine in its method Close, and others before the test returns:" + left)
 	}
 }
 
-// leftBehind returns where the goroutines were started that are in the bubble with the test.
+// leftBehind lists where the other goroutines in the test's bubble were created. It returns "" if there are none.
 func leftBehind() string {
-	synctest.Wait() // some are just ending
+	synctest.Wait() // let goroutines that are about to exit do so
 	var stacks []byte
 	for size := 1 << 16; len(stacks) == cap(stacks); size *= 4 {
 		stacks = make([]byte, size)
@@ -321,7 +328,7 @@ func short(cmd []byte) string {
 	return quoted(string(cmd))
 }
 
-// quoted spares JSON the backslashes.
+// quoted quotes s. It prefers backquotes if s contains double quotes, so that JSON stays readable.
 func quoted(s string) string {
 	if strings.Contains(s, `"`) && strconv.CanBackquote(s) {
 		return "`" + s + "`"

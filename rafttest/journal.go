@@ -15,24 +15,31 @@ import (
 // journal is the committed log, as the state machines of all members have seen it. Members that
 // restart or lag behind see entries later, or never if they are part of a snapshot.
 type journal struct {
-	mu       sync.Mutex
-	events   map[raft.Index]event
-	mismatch string              // the first difference between members; empty: none
-	sessions map[raft.LogID]bool // the entries of sessions that any member has written
-	backup   bool                // one was restored: the state does not follow from the events
+	mu     sync.Mutex
+	events map[raft.Index]event
+	// mismatch describes the first difference between members. It is empty if there is none.
+	mismatch string
+	// sessions has the IDs of the session entries that any member has written to its log.
+	sessions map[raft.LogID]bool
+	// backup is true once a backup was restored. The state then no longer follows from the events.
+	backup bool
 }
 
-// event is a command, or a configuration.
+// event is a committed command or configuration entry.
 type event struct {
 	raft.Entry
 	configuration raft.Configuration
-	by            raft.PeerID // the first member that applied it
-	result        string      // what it returned, see text
-	restored      bool        // a member has restored a snapshot that ends with it
-	inSession     bool        // it is a command of a session
+	// by is the first member that applied the entry.
+	by raft.PeerID
+	// result is the result of the command on that member, as formatted by resultText.
+	result string
+	// restored is true if a snapshot that ends with this entry was restored. The checker then tries that point too.
+	restored bool
+	// inSession is true if the command was applied in a client session.
+	inSession bool
 }
 
-// applied notes the result of a command, and compares it with that of other members.
+// applied records the result of a command, and compares it with the result of the first member that applied it.
 func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, result any) {
 	got := resultText(m, e.Data, result)
 	j.mu.Lock()
@@ -54,7 +61,8 @@ func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, resu
 	}
 }
 
-// compare says how another result of the event differs, or returns "".
+// compare describes how got, the result on member id, differs from the recorded result. It returns "" if they are
+// equal.
 func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
 	if e.result == got {
 		return ""
@@ -67,7 +75,7 @@ func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
 		commandText(m, e.Data), brief(e.result), e.by, brief(got), id, again)
 }
 
-// written notes which entries belong to sessions. A state machine can't tell.
+// written records which of the written entries belong to sessions, because a state machine can't see that.
 func (j *journal) written(batch []logmanager.Write) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -92,14 +100,14 @@ func (j *journal) commands() (all [][]byte) {
 	return all
 }
 
-// replaced notes that a backup was restored.
+// replaced records that a backup was restored.
 func (j *journal) replaced() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.backup = true
 }
 
-// configured notes a configuration.
+// configured records a configuration that a member has applied.
 func (j *journal) configured(c raft.Configuration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -116,8 +124,7 @@ func (j *journal) add(e event) {
 	j.events[e.Index] = e
 }
 
-// log returns everything in the order of the log. A configuration gets the term and the time of the
-// command before it.
+// log returns all events in log order. A configuration gets the term and the time of the command before it.
 func (j *journal) log() (all []event) {
 	var latest raft.Entry
 	for _, i := range slices.Sorted(maps.Keys(j.events)) {

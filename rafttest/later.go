@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// later finds a clock that is only read for something far away, such as an expiry after a month.
-// The test's own time must not jump, and running members would make a year take hours. So this
-// check is prepared while the test runs, and ends when nothing else does.
+// delayedReplay finds state machines that read the clock only for distant deadlines, such as an expiry after a month.
+// It applies the log twice, decades apart. The time must not jump during the test, and with running members a virtual
+// year would take hours. So the check is prepared during the test, and runs after all members have stopped.
 type later struct {
 	*checker
-	soon, late *trial // they have applied nothing yet
+	// soon and late are empty state machines, which apply the log before and after the jump in time.
+	soon, late *trial
 }
 
-// prepareLater follows a search that has found nothing. The result must be finished or closed.
+// prepareDelayedReplay is called after the checker has found no mistake. The caller must call finish or close on the
+// result, which is nil if there is nothing to replay.
 func (c *checker) prepareLater() *later {
 	if c.backup || c.past == 0 {
 		return nil
 	}
-	// The state machines are made now, because what they need may be gone after the test.
+	// Create the state machines now, because the resources that they need may be gone after the test.
 	own := newChecker(c.settings, c.log)
 	own.past, own.reference = c.past, c.reference
 	return &later{own, own.begin(), own.begin()}
@@ -30,8 +32,8 @@ func (l *later) close() {
 	}
 }
 
-// finish returns the mistake, or "". It lets decades pass, unless a goroutine is left that would
-// work through them.
+// finish runs the check, and returns the mistake or "". It skips the check if another goroutine is still in the
+// bubble, because that goroutine might keep running through the decades.
 func (l *later) finish() string {
 	defer l.close()
 	if l == nil {
@@ -44,7 +46,8 @@ func (l *later) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// A difference at once means that the test has closed or changed something.
+	// A difference before the time has jumped means that the test has closed or changed something that the machines
+	// use.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}
@@ -57,8 +60,8 @@ func (l *later) finish() string {
 	return ""
 }
 
-// passDecades advances the virtual time by about 70 years. It ends earlier if timers keep starting
-// goroutines, as one does that resets itself.
+// passDecades advances the virtual time by about 70 years. It returns early if timers keep starting goroutines, as a
+// time.AfterFunc that resets itself does.
 func passDecades() {
 	started := func() uint64 {
 		sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}

@@ -16,17 +16,17 @@ import (
 // the entry. It keeps a shallow copy of each value that passes between a command and a Map, and looks after the command
 // whether that has changed. So it sees the changes that go through a pointer, slice or map, and no others.
 
-// findLostChanges notes the commands that change a value of a Map, and don't store it afterwards.
+// findLostChanges adds a note for each command that changes a value of a Map without storing it afterwards.
 func (c *checker) findLostChanges() {
 	t := c.begin()
 	machine := t.machine.(typedMachine)
 	for i, e := range c.log {
 		seen := &mapAccesses{machine: machine, entries: map[entryID]*mapEntry{}, users: map[unsafe.Pointer][]*heldValue{}}
-		machine.TypedWatchMaps(seen.record) // again for each command, which may assign a zero Map
+		machine.TypedWatchMaps(seen.record) // set for each command, because the last one may have assigned a zero Map
 		c.apply(t, i, i+1, 1)
 		machine.TypedWatchMaps(func(string, any, any, bool) {})
 		if e.Kind != raft.EntryCommand || machine.TypedRefused(t.values[i]) {
-			continue // a command that refuses drops its changes on purpose
+			continue // a command that returns an error drops its changes on purpose
 		}
 		for _, held := range seen.held {
 			if !held.hasChanged(machine) {
@@ -66,7 +66,7 @@ type mapEntry struct {
 	// stored is the value that the Map has now. It is nil once the key is deleted.
 	stored  any
 	written bool
-	// held are the values that the command has got or stored since the last write.
+	// held are the values that the command has read or stored since the entry was last written.
 	held []*heldValue
 }
 
@@ -115,13 +115,13 @@ func settle(values []*heldValue) {
 	}
 }
 
-// hasChanged is a quick test that most values fail.
+// hasChanged reports whether the value was modified and not stored since. It is a cheap filter before lostChange.
 func (h *heldValue) hasChanged(machine typedMachine) bool {
 	return !h.settled && !reflect.DeepEqual(h.shallow, h.original)
 }
 
-// lostChange describes a change of the value that has not reached the state, or returns "". The result is that of the
-// command.
+// lostChange describes a change of the value that has not reached the state, or returns "". The parameter result is
+// the command's result.
 func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	current, err := machine.TypedStoredCopy(h.shallow)
 	if err != nil {
@@ -132,7 +132,8 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// A command that forgets Set often returns the changed value, too. So the result alone is no excuse.
+	// A changed copy may be meant only as the result. But a command that forgets Set often returns the changed value
+	// too, so returning the value is not enough to suppress the note.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
@@ -159,8 +160,8 @@ func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	})
 }
 
-// showsChange reports whether a result has one of the changed leaves of a value. If the changes have only removed
-// leaves, any remaining leaf counts.
+// showsChange reports whether a command's result contains one of the changed [leaves] of a value. If the changes have
+// only removed leaves, any remaining leaf counts.
 func showsChange(result map[string]string, changed []string, value map[string]string) bool {
 	lastStep := func(path string) string { return path[max(0, strings.LastIndexAny(path, ".[")):] }
 	shown := map[[2]string]bool{}
@@ -202,7 +203,7 @@ func memoryOf(pointer any) memory {
 func (all memory) add(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice:
-		// All empty things may have one address, and nothing can be changed in them.
+		// Skip empty values: they may all share one address, and have nothing that could be changed.
 		empty := v.IsNil() || v.Kind() == reflect.Slice && v.Cap() == 0 || v.Kind() != reflect.Map && v.Type().Elem().Size() == 0
 		if empty || all[v.UnsafePointer()] {
 			return
@@ -223,7 +224,8 @@ func (all memory) add(v reflect.Value) {
 			}
 		}
 	case reflect.Struct:
-		// All times of a zone share it. Maps and Logs keep only encoded values.
+		// Skip time.Time, because all times of a zone share one Location. Skip Maps and Logs, which keep only encoded
+		// values.
 		if v.Type() != reflect.TypeFor[time.Time]() && v.Type().PkgPath() != typedPackage {
 			for i := range v.NumField() {
 				all.add(v.Field(i))

@@ -22,16 +22,18 @@ const (
 	group   = raft.GroupID("default")
 )
 
-// member is one member, with its disk.
+// member is a member of the test group. Its disk survives restarts.
 type member struct {
-	group  *Group
-	id     raft.PeerID
-	chance *rand.PCG // decides which unsynced data survives a crash
+	group *Group
+	id    raft.PeerID
+	// crashRand decides which unsynced data survives a crash.
+	chance *rand.PCG
 	disk   disk
-	delay  atomic.Int64 // of each write to the log
+	// delay is the time.Duration by which each write to the log is delayed.
+	delay atomic.Int64
 
-	// Of the running member:
-	node      *node.Node // nil: it is down
+	// The following fields are replaced at each start.
+	node      *node.Node // nil while the member is down
 	observer  *observer
 	transport transport.Transport
 	log       *slowLog
@@ -46,8 +48,8 @@ func newMember(g *Group, id raft.PeerID) *member {
 
 func (m *member) addr() string { return string(m.id) + ":1" }
 
-// disk loses power. What it does not have is read from the operating system: a state machine may
-// add files to its snapshot.
+// disk is an in-memory file system that can simulate a power loss. It reads files that it does not have from the
+// operating system, because a state machine may add real files to its snapshot.
 type disk struct{ *vfs.Mem }
 
 func (d disk) OpenRead(name string) (vfs.File, error) {
@@ -60,7 +62,7 @@ func (d disk) OpenRead(name string) (vfs.File, error) {
 	return f, err
 }
 
-// slowLog takes its time for each write, and shows it to the journal.
+// slowLog is a log store that delays each write, and reports the written entries to the journal.
 type slowLog struct {
 	*logmanager.Segments
 	delay   *atomic.Int64
@@ -117,12 +119,12 @@ func (m *member) kill() {
 	m.disk.StopAfter(0)
 }
 
-// reboot waits until the goroutines of a member that was killed have ended, and decides what is
-// left on its disk. False: they don't end.
+// reboot waits until the goroutines of a killed member have exited, and then decides which unsynced data is left on
+// its disk. It does not start the member. It returns false if the goroutines don't exit in time.
 func (m *member) reboot() bool {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = m.node.Stop(now) // without handing leadership over
+	_ = m.node.Stop(now) // the canceled context skips the leadership transfer
 	if !m.shutdown() {
 		return false
 	}
@@ -130,7 +132,7 @@ func (m *member) reboot() bool {
 	return true
 }
 
-// shutdown stops the member in the regular way. False: its goroutines don't end.
+// shutdown stops the member gracefully. It returns false if the member's goroutines don't exit in time.
 func (m *member) shutdown() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -142,7 +144,7 @@ func (m *member) shutdown() bool {
 	return true
 }
 
-// close closes what node.Start was given. After a crash that fails, which does not matter.
+// close closes the resources that were passed to node.Start. Errors are expected after a crash, and are ignored.
 func (m *member) close() {
 	_ = m.transport.Close()
 	_ = m.log.Close()

@@ -13,8 +13,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// firstMistake tries one thing after the other. Each check may rely on those before it: what they
-// look for is not the reason if two trials differ.
+// firstMistake runs the checks in order, and returns the first mistake, or "". The order matters: if two replays
+// differ, a check may assume that the causes which the earlier checks look for are ruled out.
 func (c *checker) firstMistake() string {
 	if c.backup {
 		return c.sameMembers()
@@ -63,10 +63,12 @@ func (c *checker) changesResults(first *trial) string {
 	return ""
 }
 
-// sharesState compares new state machines from before and after the log was applied to another one.
+// sharesState detects state that is shared between state machines. It compares two new machines, one created before
+// and one after another machine applied the log.
 func (c *checker) sharesState(first *trial) string { return outlived(first.begun, c.begin().begun) }
 
-// beginsWithState compares new state machines from before and after the members applied the log.
+// beginsWithState detects state that the members have leaked. It compares two new state machines, one created before
+// the members started and one after they applied the log.
 func (c *checker) beginsWithState(first *trial) string { return outlived(c.empty, first.begun) }
 
 func outlived(before, now string) string {
@@ -126,8 +128,8 @@ func (c *checker) dependsOnBatches(first *trial) string {
 	return ""
 }
 
-// cuts returns after how many events snapshots are tried: up to 8 places, the last one after all
-// that was applied, and those that are known to have been restored.
+// snapshotPoints returns the positions in the log, as numbers of events, at which the checks take snapshots. These are
+// up to 8 evenly spaced positions, the last at the end of the applied log, and all positions marked as restored.
 func (c *checker) cuts() (all []int) {
 	const most = 8
 	for i := range most {
@@ -143,7 +145,8 @@ func (c *checker) cuts() (all []int) {
 	return slices.DeleteFunc(all, func(n int) bool { return n == 0 })
 }
 
-// changesWhileSaving takes each snapshot twice: one is written at once, one after later entries.
+// changesWhileSaving detects a Saver that shares memory with the live state. It takes each snapshot twice, and writes
+// one at once and the other after more entries were applied. It also fills c.saved for the later checks.
 func (c *checker) changesWhileSaving(first *trial) string {
 	early, late := c.begin(), c.begin()
 	done := 0
@@ -185,7 +188,7 @@ func (c *checker) losesState(first *trial) string {
 	return c.restoresBadly(first, false, c.lossAdvice)
 }
 
-// lossAdvice says what to do if the snapshot after some events lacks something.
+// lossAdvice returns the advice for the user if the snapshot after the first cut events lacks a part of the state.
 func (c *checker) lossAdvice(cut int) string {
 	t := c.begin()
 	typed, ok := t.machine.(typedMachine)
@@ -208,8 +211,8 @@ func (c *checker) keepsState(first *trial) string {
 	})
 }
 
-// restoresBadly continues from each snapshot, with new state machines, or with some that have
-// applied everything before.
+// restoresBadly restores each snapshot, applies the rest of the log, and compares the outcome with first. If used is
+// true, it restores into state machines that have already applied the whole log, and otherwise into new ones.
 func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) string) string {
 	for _, cut := range c.cuts() {
 		t := c.begin()
@@ -224,7 +227,7 @@ func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) st
 		c.apply(t, c.past, len(c.log), 1)
 		t.state = c.stateOf(t.machine)
 		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
-			c.log[cut-1].restored = true // for those who look at a part of the log
+			c.log[cut-1].restored = true // so that shrink also tries this point in shorter logs
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
 				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.clue(cut, used))
 		}
@@ -232,8 +235,8 @@ func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) st
 	return ""
 }
 
-// differsBeforeRepeats looks at a typed state before the repeated commands can mend it. Any other
-// state machine may still hold what has expired, see compare.
+// differsBeforeRepeats compares a restored typed state with a replayed one before the repeated commands at the end of
+// the log can hide a difference. It skips other state machines, which may still contain expired data at this point.
 func (c *checker) differsBeforeRepeats(t *trial) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
@@ -264,7 +267,8 @@ func (c *checker) contradictsModel(first *trial) string {
 	return ""
 }
 
-// pointerType tells a pointer from what it points to, which looks the same.
+// pointerType returns the type of a result that is a pointer, for messages, in which a pointer would otherwise look
+// the same as the value that it points to. It returns "" for other results and for errors.
 func pointerType(result any) string {
 	if _, isError := result.(error); isError || reflect.ValueOf(result).Kind() != reflect.Pointer {
 		return ""
@@ -272,10 +276,11 @@ func pointerType(result any) string {
 	return fmt.Sprintf(" (%T)", result)
 }
 
-// dependsOnPast compares with what the members did, while time went on between the entries.
+// dependsOnPast compares the first replay, which applied the log in one instant, with the results and states of the
+// members, for which time passed between the entries.
 func (c *checker) dependsOnPast(first *trial) string {
 	if len(c.members) == 0 {
-		return "" // the log is a part of what they have applied
+		return "" // there are no members' states to compare, as while the log is being shrunk
 	}
 	differ := c.mismatch
 	for i, e := range c.log[:c.past] {
@@ -295,8 +300,8 @@ func (c *checker) dependsOnPast(first *trial) string {
 		"the state"
 }
 
-// sameMembers only compares the members with each other, if a backup was restored: then what they
-// have does not follow from the log.
+// sameMembers only compares the members with each other. It replaces all other checks after a backup was restored,
+// because the members' states then no longer follow from the log.
 func (c *checker) sameMembers() string {
 	if c.mismatch != "" {
 		return c.mismatch
@@ -308,8 +313,8 @@ func (c *checker) sameMembers() string {
 	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
-// compare says which member has another state. All are restored and apply some more commands
-// before: that removes what has expired, and may still be there on some of them only.
+// compare describes the first member whose state differs from want, or returns "". Each member's snapshot is first
+// restored and given the repeated commands. That removes expired data, which only some members may still have.
 func (c *checker) compare(want *trial, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()
@@ -323,7 +328,7 @@ func (c *checker) compare(want *trial, whose string) string {
 	return ""
 }
 
-// clue names a field that is wrong after a restore.
+// wrongFieldHint returns a sentence that names a field which is wrong after a restore, or "".
 func (c *checker) clue(cut int, used bool) string {
 	want, got := c.begin(), c.begin()
 	c.apply(want, 0, cut, 1)
@@ -339,7 +344,7 @@ func (c *checker) clue(cut int, used bool) string {
 	return ""
 }
 
-// losesIndex asks a state machine that keeps its state on disk which entry is the last one in it.
+// losesIndex checks that an [fsm.Durable] reports the right applied index after each command and after a restore.
 func (c *checker) losesIndex(first *trial) string {
 	if _, durable := first.machine.(fsm.Durable); !durable {
 		return ""

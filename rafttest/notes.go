@@ -5,20 +5,21 @@ import (
 	"slices"
 )
 
-// WithStrictChecks makes the test fail for these slips of a typed command, which otherwise only get a note in the
-// test's log, because a correct program may do the same on purpose:
+// WithStrictChecks makes the test fail for the following likely bugs in a typed command. By default they are only
+// reported in the test's log, because a correct program may do the same on purpose:
 //
 //   - The command changes a value of a typed.Map through a pointer, slice or map, and does not store the value
 //     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
 //   - The command changes the state and then returns an error, in an application without typed.Atomic.
 //   - The command panics in an application with typed.Atomic, which refuses the command and goes on.
 //
-// [Group.SameState], [Group.Chaos] and [Simulate] look for them. With this option, so does the end of a [Group]'s test.
+// [Group.SameState], [Group.Chaos] and [Simulate] look for these bugs. With this option, a [Group] also looks for them
+// when its test ends.
 func WithStrictChecks() Option { return func(s *settings) { s.strict = true } }
 
-// note describes a slip that fails the test only with [WithStrictChecks].
+// note describes a likely bug that fails the test only with [WithStrictChecks].
 type note struct {
-	// topic is the same for all notes about one kind of slip, one command and one field.
+	// topic is the key by which notes are deduplicated. It names the kind of bug, the command and, if any, the field.
 	topic string
 	text  string
 }
@@ -46,7 +47,8 @@ func (all *notes) add(found ...note) (added notes) {
 	return (*all)[before:]
 }
 
-// commandsSlip looks for the slips that [WithStrictChecks] lists. They are a mistake only with that option.
+// commandsSlip looks for the likely bugs that [WithStrictChecks] lists, and adds them to c.notes. It returns the first
+// as a mistake only if that option is set.
 func (c *checker) commandsSlip(first *trial) string {
 	if _, typed := first.machine.(typedMachine); !typed {
 		return ""
@@ -73,7 +75,7 @@ func (c *checker) commandName(t *trial, i int) string {
 	return name
 }
 
-// logNotes logs the notes on topics that the test has not been told about.
+// logNotes logs the notes whose topics have not been reported in this test yet.
 func (g *Group) logNotes(found notes) {
 	g.t.Helper()
 	for _, n := range g.noted.add(found...) {
@@ -81,8 +83,9 @@ func (g *Group) logNotes(found notes) {
 	}
 }
 
-// checkSlips covers the commands that no [Group.SameState] has seen. It runs when the test ends, and only if the
-// test has asked for it: a test that never calls SameState may have commands that can't be applied again.
+// checkSlips runs the checks of [WithStrictChecks] when the test ends, if there are commands that no [Group.SameState]
+// has seen. It does nothing without that option, because a test that never calls SameState may have commands that
+// can't be applied again.
 func (g *Group) checkSlips() {
 	c := g.checker()
 	defer c.close()
@@ -90,7 +93,7 @@ func (g *Group) checkSlips() {
 		return
 	}
 	mistake := c.guard(func() string { return c.commandsSlip(c.firstReplay()) })
-	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
+	if mistake != "" && c.found >= 0 { // ignore a panic or a hang, which the test may cause on purpose
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 }

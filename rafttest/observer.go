@@ -11,17 +11,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// observer is the state machine that a member gets. It passes everything on to the user's, and
-// notes it in the journal.
+// observer is the state machine that a member runs. It forwards all calls to the user's state machine, and records
+// commands, results and configurations in the journal.
 type observer struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
 	journal *journal
 	panics  *refusedPanics
 	log     logmanager.Store
-	// turn is full while a method of machine runs. A mutex would stop the time for those who wait.
+	// semaphore is full while a method of machine runs. It is not a mutex, because virtual time stands still while a
+	// goroutine waits for a mutex.
 	turn chan struct{}
-	call atomic.Pointer[call] // the one that runs
+	// call is the method call of machine that is in progress, or nil.
+	call atomic.Pointer[call]
 }
 
 type call struct {
@@ -38,9 +40,9 @@ func newObserver(m *member) *observer {
 		panics: &m.group.panics, turn: make(chan struct{}, 1)}
 }
 
-// wrapped returns the observer with the optional methods that make a difference to the member. It
-// is never an [fsm.Durable], because a member that restarts gets an empty state machine; see
-// [checker.losesIndex] for how those are tested.
+// wrapped returns the observer as a state machine that implements BatchApplier, BackupChecker and Digester exactly if
+// the user's machine does. It is never an [fsm.Durable], because a member that restarts gets an empty state machine;
+// [checker.losesIndex] tests that interface instead.
 func (o *observer) wrapped() fsm.StateMachine {
 	batcher, batches := o.machine.(fsm.BatchApplier)
 	checker, checks := o.machine.(fsm.BackupChecker)
@@ -110,7 +112,7 @@ func (c checkObserver) CheckBackup(r fsm.SnapshotReader) error {
 	return c.checker.CheckBackup(r)
 }
 
-// enter must be called before a method of the user's state machine, and the result after it.
+// enter serializes and records a call of the user's state machine. Call enter before the method, and leave after it.
 func (o *observer) enter(format string, args ...any) (leave func()) {
 	o.turn <- struct{}{}
 	o.call.Store(&call{fmt.Sprintf(format, args...), time.Now()})
@@ -123,7 +125,7 @@ func (o *observer) enter(format string, args ...any) (leave func()) {
 func (o *observer) Apply(e raft.Entry) any {
 	defer o.enter("Apply of entry %d (%s)", e.Index, short(e.Data))()
 	given := e
-	given.Data = slices.Clone(e.Data) // it may be changed by mistake, which would damage the log
+	given.Data = slices.Clone(e.Data) // a buggy state machine may modify the data, which would damage the log
 	result := o.machine.Apply(given)
 	o.journal.applied(o.id, o.machine, e, result)
 	return result
@@ -137,7 +139,7 @@ func (o *observer) Snapshot() (fsm.Saver, error) {
 func (o *observer) Restore(r fsm.SnapshotReader) error {
 	at := r.Meta().Last.Index
 	defer o.enter("Restore of the snapshot at entry %d", at)()
-	entries, _ := o.log.Read(group, at, at, 1, nil) // fails if it is compacted
+	entries, _ := o.log.Read(group, at, at, 1, nil) // fails if the entry was compacted
 	if len(entries) == 1 && entries[0].Kind == raft.EntryRestore {
 		o.journal.replaced()
 	}
@@ -186,7 +188,7 @@ func (o batchObserver) ApplyBatch(b *fsm.Batch) error {
 	return nil
 }
 
-// copied returns the entries with data of their own.
+// copied returns a copy of the entries that shares no Data with them.
 func copied(entries []raft.Entry) []raft.Entry {
 	entries = slices.Clone(entries)
 	for i := range entries {

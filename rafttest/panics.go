@@ -12,11 +12,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// With typed.Atomic, a member runs each command on trial, and refuses one that panics. The group goes on, but the
-// command still has a bug, so the test's author gets a note. The simulator and the checker put commands into a log
-// without a real member, so they run that trial themselves.
+// With typed.Atomic, a member first makes a trial run of each command, and rejects the command if that run panics. The
+// group keeps working, but the command still has a bug, so the test logs a note. The simulator and the checker put
+// commands into a log without a real member, so they make the trial run themselves.
 
-// panicNote describes a command that has panicked on trial.
+// panicNote describes a command that has panicked in its trial run.
 func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note {
 	name, _, _ := m.(typedMachine).TypedCommand(cmd)
 	return note{"panic in " + name, fmt.Sprintf("the command %s panics: %s\nWith typed.Atomic its caller gets an error, "+
@@ -33,8 +33,8 @@ func commandFrames(stack string) string {
 	return stack
 }
 
-// panicsOnTrial returns a note if a member would refuse the command of an entry, because it panics in the machine's
-// present state.
+// panicsOnTrial makes a trial run of the entry's command in the current state of m. If the command panics, so that a
+// member would reject it, panicsOnTrial returns a note and true.
 func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	if t, typed := m.(typedMachine); typed {
 		if value, stack := t.TypedTrial(e); stack != nil {
@@ -44,8 +44,8 @@ func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	return note{}, false
 }
 
-// firstReplay is [checker.replay] for a checker's first state machine. It removes the repeated commands from the log
-// that a member would have refused.
+// firstReplay is like [checker.replay], but also removes from c.log those repeated commands that panic in a trial run,
+// because a member would have rejected them. It must be the checker's first replay.
 func (c *checker) firstReplay() *trial {
 	t := c.begin()
 	c.apply(t, 0, c.past, 1)
@@ -63,19 +63,20 @@ func (c *checker) firstReplay() *trial {
 	return t
 }
 
-// panicError is in the error of a command that has panicked on trial.
+// panicError is wrapped by the error of a command that has panicked in its trial run.
 type panicError interface {
 	error
 	TypedPanic() (value string, stack []byte)
 }
 
-// NeedsTrial is called by the member, which takes the observer for the machine that runs its trials.
+// NeedsTrial forwards the call to the typed state machine, if there is one. A member looks for this method and for Try
+// on the observer.
 func (o *observer) NeedsTrial(cmd []byte) bool {
 	t, typed := typedWithin(o.machine).(typedMachine)
 	return typed && t.NeedsTrial(cmd)
 }
 
-// Try passes a trial on, and notes a panic for which the member refuses the command.
+// Try forwards a trial run to the typed state machine, and records a panic for which the member rejects the command.
 func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	m := typedWithin(o.machine)
 	proposal, err := m.(typedMachine).Try(ctx, cmd, next, confirmed)
@@ -86,7 +87,8 @@ func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirm
 	return proposal, err
 }
 
-// refusedPanics are the panics that the members of a [Group] have found on trial. Any goroutine may add one.
+// refusedPanics collects notes on the commands that the members of a [Group] have rejected because their trial run
+// panicked. It is safe for concurrent use.
 type refusedPanics struct {
 	mu    sync.Mutex
 	notes notes
@@ -104,7 +106,7 @@ func (r *refusedPanics) list() notes {
 	return slices.Clone(r.notes)
 }
 
-// reportPanics tells the test about the commands that the members have refused since its last call.
+// reportPanics reports the commands that the members have rejected for a panic since the last call.
 func (g *Group) reportPanics() {
 	g.t.Helper()
 	if !g.strict {

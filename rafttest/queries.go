@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// query is one that a test has asked a member with a state machine of package typed.
+// query is a typed query that the test has run on a member, with its encoded argument.
 type query struct{ name, arg string }
 
-// queries are the first few that differ, for each name.
+// queries records the first few distinct queries of each name. It is safe for concurrent use.
 type queries struct {
 	mu  sync.Mutex
 	all []query
@@ -36,8 +36,8 @@ func (q *queries) list() []query {
 	return slices.Clone(q.all)
 }
 
-// ask returns the answer as [text]. The test may never have asked in this state, so a panic is an
-// answer like any other.
+// ask runs a query, and returns the answer as [text]. The test may never have run the query in this state, so a panic
+// is treated like any other answer.
 func (c *checker) ask(t *trial, q query) (answer string) {
 	defer func() {
 		if recover() != nil {
@@ -55,8 +55,8 @@ func (q query) text(t *trial) string {
 	return "the query " + q.name
 }
 
-// queryWrites asks the test's queries after each of the first entries, and at the cuts. Only what
-// is stored counts, because a query may keep a cache under a lock of its own.
+// queryWrites detects queries that change the state. It runs the test's queries after each of the first entries, and
+// at the snapshot points. It compares only the stored state, because a query may keep a cache under its own lock.
 func (c *checker) queryWrites(*trial) string {
 	if len(c.queries) == 0 {
 		return ""
@@ -78,7 +78,7 @@ func (c *checker) queryWrites(*trial) string {
 	return ""
 }
 
-// writingQuery says which query changes the state that the first events lead to.
+// writingQuery describes the query that changes the state after the given number of events.
 func (c *checker) writingQuery(events int) string {
 	t, untouched := c.begin(), c.begin()
 	c.apply(t, 0, events, 1)
@@ -95,8 +95,8 @@ func (c *checker) writingQuery(events int) string {
 	return ""
 }
 
-// losesAnswers asks the test's queries after a restore, and again after the rest of the log. That
-// finds a loss which no command notices.
+// losesAnswers runs the test's queries after a restore, and again after the rest of the log. That detects lost state
+// that affects only queries, and no command.
 func (c *checker) losesAnswers(first *trial) string {
 	if len(c.queries) == 0 || c.state != nil { // with WithState, the test has said what matters
 		return ""
@@ -121,7 +121,8 @@ func (c *checker) losesAnswers(first *trial) string {
 	return ""
 }
 
-// answersDiffer ignores a query whose answers vary anyway, as with the order of a map.
+// answersDiffer describes the first query that the two machines answer differently, or returns "". It ignores a query
+// whose answer varies on a single machine, for example with the iteration order of a map.
 func (c *checker) answersDiffer(replayed, restored *trial) string {
 	steady := func(t *trial, q query, answer string) bool {
 		for range 200 { // a map of two keys keeps its order seven times in eight

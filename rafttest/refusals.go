@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// maxComparedBytes bounds the encoded states that findChangesBeforeErrors compares. It encodes the whole state twice
-// for each refusal, which would take too long for a large state with thousands of them.
+// maxComparedBytes bounds the total size of the encoded states that findChangesBeforeErrors compares. That check
+// encodes the whole state twice for each failed command, which is too slow for a large state and thousands of
+// failures.
 const maxComparedBytes = 32 << 20
 
-// findChangesBeforeErrors notes the commands that change the stored state and then return an error.
+// findChangesBeforeErrors adds a note for each command that changes the stored state and then returns an error.
 func (c *checker) findChangesBeforeErrors(first *trial) {
-	var t, before *trial // before catches up with t only when a change must be named
+	var t, before *trial // before only catches up when a changed field must be named
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {
 		if !first.machine.(typedMachine).TypedRefused(value) {

@@ -10,16 +10,15 @@ import (
 // SameState waits until all running members have applied the same entries, and fails the test if
 // their state machines differ, in their state or in the results of commands.
 //
-// It also applies the whole log to new state machines, in many ways: a second later, in another
-// time zone, in other batches, continued from snapshots at several places, with some commands once
-// more at the end. That finds mistakes before they do harm, and the reason if they have done some.
-// The digests of an [fsm.Digester] must be equal, too, and see [WithSessions] for results. Typed
-// queries that the test has asked must change nothing, and answer the same after a restore. For
-// the notes that it logs about typed commands, see [WithStrictChecks].
+// It also applies the whole log to new state machines, in many ways: a second later, in another time zone, in other
+// batches, continued from snapshots at several places, and with some commands repeated at the end. That finds mistakes
+// before they make members diverge, and finds the cause if members have diverged. The digests of an [fsm.Digester]
+// must be equal, too. Typed queries that the test has run must change nothing, and must return the same answers after
+// a restore. See [WithSessions] for the checks of results, and [WithStrictChecks] for the notes that SameState logs
+// about typed commands.
 //
-// When the test has ended, the log is applied once more, decades later. That is left out if other
-// goroutines are still in the bubble. The other zone is left out in a parallel test, and with the
-// race detector.
+// When the test has ended, the log is applied once more, decades later. That check is skipped if other goroutines are
+// still in the bubble. The check in another time zone is skipped in a parallel test, and with the race detector.
 func (g *Group) SameState() {
 	g.t.Helper()
 	var c *checker
@@ -47,8 +46,8 @@ func (g *Group) SameState() {
 	}
 }
 
-// checkerOfMembers returns a checker with the states of the members. It returns nil if a command
-// has come in between, such as that of an alarm.
+// checkerOfMembers returns a checker that has a snapshot of each member. It returns nil if another command, such as an
+// alarm's, was applied while the snapshots were taken.
 func (g *Group) checkerOfMembers() *checker {
 	g.t.Helper()
 	members := g.settled()
@@ -72,7 +71,8 @@ func (g *Group) checkerOfMembers() *checker {
 	return c
 }
 
-// settled waits until all running members of the group have applied everything, and returns them.
+// settled waits until all running members that have not been removed have applied all committed entries, and returns
+// those members.
 func (g *Group) settled() (members []*member) {
 	g.t.Helper()
 	lead := g.Node(g.Leader())
@@ -99,7 +99,7 @@ func (g *Group) settled() (members []*member) {
 	return members
 }
 
-// checker returns a checker for everything that was applied.
+// checker returns a checker for the log that the members have applied so far.
 func (g *Group) checker() *checker {
 	g.journal.mu.Lock()
 	defer g.journal.mu.Unlock()
@@ -110,7 +110,7 @@ func (g *Group) checker() *checker {
 	return c
 }
 
-// repeat adds some of the commands once more at the end.
+// repeat appends up to 20 of the applied commands to c.log again, so that commands follow even the last snapshot.
 func (c *checker) repeat() {
 	const again = 20
 	for i := 0; i < c.past; i += c.past/again + 1 {

@@ -47,12 +47,14 @@ func checkSchema(now schema, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
 	}
-	if now["snapshots"] == "own" { // only fields that earlier snapshots have are stored
+	if now["snapshots"] == "own" { // the state saves itself, so only fields of earlier snapshots matter
 		maps.DeleteFunc(now, func(path, _ string) bool {
 			return roleOf(path) == inState && was[path] == ""
 		})
 	}
-	always := map[string]bool{} // that is no part of a type, so the file does not have it
+	// A trailing "!" marks a field that is encoded even if it is zero. That is not part of its type, so the schema
+	// file omits the mark.
+	always := map[string]bool{}
 	for path, value := range now {
 		now[path], always[path] = strings.CutSuffix(value, "!")
 		if logName.ReplaceAllString(was[path], "$1") == logName.ReplaceAllString(now[path], "$1") {
@@ -91,7 +93,8 @@ func bullets(items []string) (text string) {
 	return text
 }
 
-// schema has a value for each path. Package typed makes it, and says what they look like.
+// schema maps each path, such as that of a state field or of a command's argument, to its type or setting. Package
+// typed builds the map and defines its format.
 type schema map[string]string
 
 const schemaHead = "# What other releases of this program rely on. Written by rafttest.Schema.\n"

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// role is what a path of a schema is about.
+// role is the part of an application that a schema path describes.
 type role int
 
 const (
@@ -39,7 +39,8 @@ func roleOf(path string) role {
 	return setting
 }
 
-// parentOf returns the struct that has a field, or the method that has an argument or a result.
+// parentOf returns the path of the struct that contains a field, or of the command or query that an argument or a
+// result belongs to. It returns "" for a path without a parent.
 func parentOf(path string) string {
 	owner := methodPath.FindString(path)
 	if roleOf(path) == isError || owner == path {
@@ -51,14 +52,15 @@ func parentOf(path string) string {
 	return owner
 }
 
-// comparison sorts the edits between two releases.
+// comparison classifies the edits between the schemas of two releases as breaking or safe.
 type comparison struct {
-	was, now     schema
-	always       map[string]bool // the fields that an argument has even if they are zero
+	was, now schema
+	// always has the paths of the argument fields that are encoded even if they are zero.
+	always       map[string]bool
 	breaks, safe []string
 }
 
-// compareSchemas says in the user's words which edits break something, and which are safe.
+// compareSchemas returns messages for the user on the edits that break compatibility, and on those that are safe.
 func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []string) {
 	c := comparison{was: was, now: now, always: always}
 	for _, path := range was.paths() {
@@ -76,10 +78,11 @@ func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []str
 	return c.breaks, c.safe
 }
 
-// ownCodec reports whether the members can't check what they encode for each other.
+// ownCodec reports whether the application has its own codec. Members then can't check whether a member of another
+// release can decode a command.
 func (c *comparison) ownCodec() bool { return strings.HasPrefix(c.now["codec"], "own") }
 
-// corresponds reports whether both releases have a path, and its type is still the same.
+// corresponds reports whether both releases have a path and all its parents, with the same types or wider numbers.
 func (c *comparison) corresponds(path string) bool {
 	if path == "" {
 		return true
@@ -89,7 +92,7 @@ func (c *comparison) corresponds(path string) bool {
 	return was != "" && now != "" && (!isType || holds(now, was)) && c.corresponds(parentOf(path))
 }
 
-// additions returns the new paths, without those inside of them.
+// additions returns the new paths, except those whose parent is itself new or has changed its type.
 func (c *comparison) additions() []string {
 	return slices.DeleteFunc(c.now.paths(), func(path string) bool {
 		return c.was[path] != "" || !c.corresponds(parentOf(path))
@@ -104,7 +107,7 @@ func (c *comparison) allow(format string, args ...any) {
 	c.safe = append(c.safe, fmt.Sprintf(format, args...))
 }
 
-// What breaks when a stored type changes, and what to do instead.
+// For each role, harm says what breaks when a stored type changes, and cure says what to do instead.
 var (
 	harm = map[role]string{
 		inState:    "Snapshots and backups that have it can't be restored.",
@@ -127,7 +130,7 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	case setting: // the other settings are always there
+	case setting: // only "atomic" can be removed; every schema has the other settings
 		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
 			"before an error, and a panic would stop every member. Keep the option.")
 	case isCommand:
@@ -149,7 +152,8 @@ func (c *comparison) removed(path string) {
 	}
 }
 
-// successorOf returns a new field that may be an old one under another name.
+// successorOf returns a new field that has the same parent and type as the removed field at path, and so may be that
+// field renamed. It returns "" if there is none.
 func (c *comparison) successorOf(path string) string {
 	for _, other := range c.additions() {
 		if lastField.MatchString(path) && parentOf(other) == parentOf(path) &&
@@ -249,7 +253,7 @@ func (c *comparison) addedToArgument(path string) {
 	}
 }
 
-// addedToState refuses a field that only an old command could set.
+// addedToState classifies a new state field. Such a field is a breaking edit if only an existing command could set it.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
 	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {
@@ -274,12 +278,12 @@ func (c *comparison) addedToState(path string) {
 	}
 }
 
-// typeName is that of a type that encodes itself.
+// typeName matches a qualified type name, which a schema has for types that encode themselves.
 var typeName = regexp.MustCompile(`\w+\.\w+`)
 
 var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)
 
-// holds reports whether two types are the same, except that numbers may be wider in the first.
+// sameOrWider reports whether two types are the same, except that numbers may be wider in the first.
 func holds(wide, narrow string) bool {
 	if number.ReplaceAllString(wide, "#") != number.ReplaceAllString(narrow, "#") {
 		return false

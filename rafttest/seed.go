@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	// seedVariable is the environment variable with the seed of Chaos(0, d), and the only one of
-	// Simulate.
+	// seedVariable names the environment variable that sets the seed of Chaos(0, d), and makes Simulate run only that
+	// seed.
 	seedVariable = "RAFTTEST_SEED"
-	// seedsVariable is the environment variable with the number of seeds of Simulate.
+	// seedsVariable names the environment variable that sets how many seeds Simulate runs.
 	seedsVariable = "RAFTTEST_SEEDS"
 )
 
-// variable returns the number in an environment variable, or 0.
+// envNumber returns the number in an environment variable, or 0.
 func variable(name string) uint64 {
 	n, _ := strconv.ParseUint(os.Getenv(name), 10, 64)
 	return n
 }
 
-// replay says how to repeat a failure, if the environment variables are set like that.
+// replay returns the line that tells the user how to repeat a failure. The parameter variables has the environment
+// assignments that precede the command.
 func replay(t testing.TB, seed uint64, variables string) string {
 	return fmt.Sprintf("\nseed %d; replay: %sgo test -run '^%s$'", seed, variables,
 		strings.ReplaceAll(t.Name(), "/", "$/^"))
 }
 
-// repeatable makes a seed give the same run each time, goroutine by goroutine: members draw the
-// same random numbers, and only one goroutine runs at a time. It returns false in a parallel test,
-// where neither is possible because it concerns the whole process.
+// repeatable makes a seed give the same run each time: it seeds crypto/rand, and lets only one goroutine run at a
+// time. Both settings affect the whole process, so it returns false, and changes nothing, in a parallel test.
 func repeatable(tb testing.TB, seed uint64) (ok bool) {
 	t, ok := tb.(*testing.T)
 	if !ok {
@@ -46,7 +46,8 @@ func repeatable(tb testing.TB, seed uint64) (ok bool) {
 	return true
 }
 
-// begin sets the seed, and how to repeat a failure from now on. It draws the seed if that is 0.
+// begin seeds all randomness of a Chaos run, and sets g.replay for failure messages. If seed is 0, it takes the seed
+// from the environment, or picks a random one.
 func (g *Group) begin(seed uint64) *rand.Rand {
 	variables := ""
 	if seed == 0 {

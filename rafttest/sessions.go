@@ -10,15 +10,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WithSessions says that the program applies its commands in sessions, see node.Once. The test
-// then fails for any result that a retry would not get after a restart, such as a struct that is
-// not registered with encoding/gob, or a sentinel error. Without it, that only holds for the
-// commands that the test itself applies in a session, and an error only gets a note: a program may
-// compare errors by their text.
+// WithSessions declares that the program applies its commands in sessions; see node.Once. The test then fails for any
+// result that a retry would not get after a restart, such as a struct that is not registered with encoding/gob, or a
+// sentinel error. Without this option, only the commands that the test itself applies in a session can fail the test,
+// and an error result is only logged, because a program may compare errors by their text.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
-// losesResults looks for a result that a session could not repeat. That is a mistake only in a
-// program with sessions; for others it leaves a hint.
+// losesResults looks for a result that a session could not return to a retry after a restart. Such a result is a
+// mistake only in a program with sessions. For other programs, losesResults sets c.hint.
 func (c *checker) losesResults(first *trial) string {
 	var second *trial
 	for i, e := range c.log[:c.past] {
@@ -50,8 +49,8 @@ func (c *checker) losesResults(first *trial) string {
 	return ""
 }
 
-// onlyText reports whether an error has nothing that errors.Is or errors.As could find. Again is
-// what another state machine has returned for the same command: a sentinel is in both.
+// onlyText reports whether err contains no sentinel or custom type that errors.Is or errors.As could find. The
+// parameter again is the error that another state machine returned for the same command: a sentinel is in both errors.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
 		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {
@@ -69,7 +68,8 @@ func onlyText(err, again error) bool {
 	return true
 }
 
-// checkSessions is for a test that uses sessions, and does not end with [Group.SameState].
+// checkSessions runs losesResults when the test ends, if the test uses sessions and has applied commands since its
+// last [Group.SameState].
 func (g *Group) checkSessions() {
 	c := g.checker()
 	defer c.close()
@@ -81,7 +81,7 @@ func (g *Group) checkSessions() {
 		return
 	}
 	mistake := c.guard(func() string { return c.losesResults(c.firstReplay()) })
-	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
+	if mistake != "" && c.found >= 0 { // ignore a panic or a hang, which the test may cause on purpose
 		g.t.Errorf("rafttest: %s", mistake)
 	} else if mistake == "" && c.hint != "" {
 		g.t.Log("rafttest: " + c.hint)

@@ -8,10 +8,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// shrink looks for few commands that show the same mistake (delta debugging). It leaves out half of
-// the log, then smaller and smaller parts, until nothing more can be left out, or until it is late.
-// It returns what is wrong with these commands, or the mistake as it is if the whole log does not
-// show it again: then it takes the members, too.
+// shrink looks for a short log that shows the same mistake (delta debugging). It removes halves of the log, then
+// smaller and smaller parts, until nothing more can be removed or late returns true. It returns the message for the
+// shortest log. It returns mistake unchanged for a hang, and if the whole log does not show the mistake again without
+// the members' states.
 func (c *checker) shrink(mistake string, late func() bool) string {
 	log := c.log
 	try := func(part []event) bool {
@@ -61,7 +61,7 @@ func (c *checker) history() string {
 		}
 	}
 	if b.Len() == 0 {
-		return "" // a new state machine is enough
+		return "" // the mistake shows without any command
 	}
 	return "\nThese commands are enough to show it:" + b.String()
 }

@@ -14,18 +14,16 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/record"
 )
 
-// Simulate runs the state machine in simulated groups, one for each seed from 1 on. The library
-// itself is tested in this way. While clients send commands to all members, these crash, lose power
-// and restart, messages are lost and delayed, disks fail, snapshots and backups are taken, sent and
-// restored, and the membership changes. Ten seconds in the life of a group take about a tenth of a
-// second. The same seed always gives the same run.
+// Simulate runs the state machine in simulated groups, one for each seed from 1 on. The library itself is tested in
+// this way. While clients send commands to all members, the members crash, lose power and restart, messages are lost
+// and delayed, disks fail, snapshots and backups are taken, sent and restored, and the membership changes. Ten
+// simulated seconds take about a tenth of a second. The same seed always gives the same run.
 //
 // Commands arrive for less than ten seconds. So if something expires, let it live for a second at
 // most. Clocks are wrong, some by hours, so the time of the entries may leap that far ahead.
 //
-// It needs [WithCommands], and [WithModel] says which results are right. At the end it checks all
-// that [Group.SameState] does. A failure names the mistake, the few commands that show it, and the
-// command line that repeats it.
+// Simulate needs [WithCommands]. Use [WithModel] to check the results. At the end Simulate runs all checks of
+// [Group.SameState]. A failure names the mistake, the few commands that show it, and the command line that repeats it.
 //
 // The environment variable RAFTTEST_SEEDS sets another number of seeds, and RAFTTEST_SEED runs just
 // that one. With the race detector, which makes them ten times slower, an eighth of the seeds run.
@@ -40,7 +38,8 @@ func Simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 	}
 }
 
-// simulate returns the failure of the first seed that has one. It passes its notes to log.
+// simulate returns the failure message of the lowest seed that fails, or "". If no seed fails, it passes its notes and
+// a summary to log.
 func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.StateMachine, opts ...Option) string {
 	t.Helper()
 	s := &settings{machine: machine}
@@ -95,7 +94,7 @@ func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.Stat
 	return ""
 }
 
-// tested says how much was tried, for go test -v.
+// summarizeReports returns a line with the totals of all seeds, for go test -v.
 func tested(reports []record.Report) string {
 	var all record.Report
 	for i := range reports {
@@ -116,12 +115,12 @@ func tested(reports []record.Report) string {
 		all.Snapshots.Starts, all.Snapshots.Installs, all.Snapshots.Restored)
 }
 
-// inVirtualTime runs f in a bubble. What is left of the state machines there does not matter.
+// inVirtualTime runs f in a synctest bubble, and tolerates goroutines that the state machines leave behind.
 func inVirtualTime(t *testing.T, f func()) {
 	done := false
 	defer func() {
 		if done {
-			_ = recover() // goroutines are left
+			_ = recover() // synctest.Test panics if goroutines are left
 		}
 	}()
 	synctest.Test(t, func(*testing.T) {
@@ -130,18 +129,19 @@ func inVirtualTime(t *testing.T, f func()) {
 	})
 }
 
-// mistake is what is wrong with a state machine.
+// mistake is a bug that a simulation has found. Its text is empty if there is none.
 type mistake struct {
 	text string
-	log  *checker // that has found it; nil: the log does not matter
+	// log is the checker that found the mistake. It is nil if the mistake can't be shrunk to a shorter log.
+	log *checker
 }
 
-// shrink returns the text with the fewest commands that can be found in a few seconds.
+// shrink returns the mistake's message for the shortest log that can be found in five seconds.
 func (m mistake) shrink(t *testing.T) (text string) {
 	if m.log == nil {
 		return m.text
 	}
-	var late atomic.Bool // by the real time, which nobody knows in the bubble
+	var late atomic.Bool // set by a timer outside the bubble, which runs in real time
 	defer time.AfterFunc(5*time.Second, func() { late.Store(true) }).Stop()
 	inVirtualTime(t, func() { text = m.log.shrink(m.text, late.Load) })
 	return text

@@ -11,15 +11,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// simulated is the state machine of a simulated member. It passes everything on to the user's, and
-// follows what that has applied.
+// simulated is the state machine of a simulated member. It forwards all calls to the user's state machine, and tracks
+// in at which events that machine has applied.
 type simulated struct {
 	*simulation
 	id      raft.PeerID
 	machine fsm.StateMachine
 	at      *moment
-	from    *moment   // of the snapshot that it was restored from last
-	pinned  fsm.Saver // neither saved nor released
+	// from is the node of the snapshot that the machine was last restored from, or the root.
+	from *moment
+	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
+	pinned fsm.Saver
 }
 
 // start returns a new state machine for a member.
@@ -49,7 +51,8 @@ func (m *simulated) release() {
 	}
 }
 
-// do calls the user's state machine, a second after the last call.
+// do advances the virtual time by a second, and then runs f, which calls the user's state machine. It records an error
+// or a panic as the failure of the simulation. After a failure it does nothing.
 func (m *simulated) do(what string, f func() error) {
 	if m.failure != "" {
 		return
@@ -79,7 +82,7 @@ func (m *simulated) Apply(e raft.Entry) any {
 	command := commandText(m.machine, e.Data)
 	m.do(fmt.Sprintf("Apply of entry %d (%s)", e.Index, command), func() error {
 		next, isNew := m.next(m.at, event{Entry: e, by: m.id})
-		m.at = next // also if it panics
+		m.at = next // set first, so that a panic is attributed to this entry
 		if isNew {
 			var n note
 			if n, next.refused = panicsOnTrial(m.machine, e); next.refused {
@@ -95,7 +98,7 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, m.machine, got)
-			if m.mismatch != "" { // either member may have inherited the cause from any earlier restore
+			if m.mismatch != "" { // any earlier restore may be the cause, so check them all
 				m.mismatched = next
 				for _, at := range m.restores {
 					at.restored = true
@@ -107,8 +110,8 @@ func (m *simulated) Apply(e raft.Entry) any {
 	return nil // the simulator has a result of its own
 }
 
-// OnConfiguration implements fsm.ConfigurationWatcher. After Restore it may get a configuration
-// that the state knows.
+// OnConfiguration implements fsm.ConfigurationWatcher. After Restore it may be called with a configuration that the
+// restored state already includes, which is then not recorded again.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
 		if _, ok := m.machine.(typedMachine); ok { // the simulator's versions are not the application's
@@ -123,7 +126,8 @@ func (m *simulated) OnConfiguration(c raft.Configuration) {
 	})
 }
 
-// applyOne applies a copy of an entry, which may be changed by mistake.
+// applyOne applies a single entry, with ApplyBatch if m has that method. It passes a copy, because a buggy state
+// machine may modify the data.
 func applyOne(m fsm.StateMachine, e raft.Entry) (any, error) {
 	given := copied([]raft.Entry{e})
 	batcher, ok := m.(fsm.BatchApplier)
@@ -146,7 +150,8 @@ func (m *simulated) Snapshot() (fsm.Saver, error) {
 	return &saver{m, m.at}, nil
 }
 
-// saver writes a snapshot of the user's state machine, and from which moment it is.
+// saver writes a snapshot of the user's state machine, together with the number of the historyNode that it was taken
+// at.
 type saver struct {
 	m  *simulated
 	at *moment

@@ -17,38 +17,48 @@ import (
 // simulation is one seed of [Simulate].
 type simulation struct {
 	*settings
-	seed     uint64
-	members  map[int]*simulated // by their number, with their newest state machines
-	moments  []*moment
-	restores []*moment // whose snapshots any member has restored
-	empty    string    // see checker
-	report   record.Report
-	later    *later // nil: the run has shown a mistake
-	notes    notes
+	seed uint64
+	// members has the newest state machine of each member, by the member's number.
+	members map[int]*simulated
+	moments []*moment
+	// restores are the nodes whose snapshots any member has restored.
+	restores []*moment
+	// empty is the state of a new state machine, captured before the run.
+	empty  string
+	report record.Report
+	// delayed is the check that follows the run. It is nil if the run has already shown a mistake.
+	later *later
+	notes notes
 
-	mismatch   string               // see journal
-	mismatched *moment              // where that was seen
-	call       atomic.Pointer[call] // the one that runs
+	// mismatch describes the first result that differed between members. It is empty if there is none.
+	mismatch string
+	// mismatched is the node at which that result differed.
+	mismatched *moment
+	// call is the state machine call that is in progress, or nil.
+	call atomic.Pointer[call]
 
-	// A panic or an error of a state machine. From then on none is called.
-	failure string // empty: all is well
+	// failure describes the first panic or error of a state machine, and failed is the node at which it happened. Once
+	// failure is set, no state machine is called again.
+	failure string
 	failed  *moment
 }
 
-// moment is a state: the last event that has led to it, and the moment before. There is more than
-// one after a moment if a backup of it was restored.
+// historyNode is a state in the tree of all histories that the members have applied. It has the last event that led to
+// the state, and links to the state before. The tree branches where a backup was restored.
 type moment struct {
 	event
-	number     int // in simulation.moments
-	before     *moment
-	after      map[raft.Index]*moment
-	configured raft.Index // of the newest configuration
-	// refused says that the command panics on trial. A real member would have kept it out of the log, so no simulated
-	// member applies it.
+	// number is the node's index in simulation.history.
+	number int
+	before *moment
+	after  map[raft.Index]*moment
+	// configured is the log index of the newest configuration in this state.
+	configured raft.Index
+	// refused is true if the command panics in its trial run. A real member would have kept the command out of the
+	// log, so no simulated member applies it.
 	refused bool
 }
 
-// follows reports whether this state results from another one.
+// follows reports whether m is other or a descendant of other.
 func (m *moment) follows(other *moment) bool {
 	for m != nil && m != other {
 		m = m.before
@@ -62,7 +72,7 @@ func newSimulation(s *settings, seed uint64) *simulation {
 	return r
 }
 
-// next returns the moment after an event. It is new if no member has come there before.
+// next returns the child of before for the event e. It creates that node if no member has reached it yet.
 func (r *simulation) next(before *moment, e event) (m *moment, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
@@ -74,7 +84,7 @@ func (r *simulation) next(before *moment, e event) (m *moment, isNew bool) {
 	return m, true
 }
 
-// check runs the seed, and returns what is wrong.
+// check runs the simulation and all checks, and returns the mistake, if any.
 func (r *simulation) check() mistake {
 	c := newChecker(r.settings, nil)
 	r.empty = c.begin().begun
@@ -101,7 +111,7 @@ func (r *simulation) check() mistake {
 	}
 }
 
-// run runs the simulator, and returns which invariant of the library did not hold.
+// run runs the simulator. It describes the invariant of the library that was violated, or returns "".
 func (r *simulation) run() string {
 	commands, sample, room := r.random(0), r.random(1), 0
 	for range 100 {
@@ -139,7 +149,8 @@ func (r *simulation) judge(violation string) mistake {
 	return mistake{text: r.failure}
 }
 
-// checker returns a checker for all that the newest state results from.
+// checker returns a checker for the log that leads to the failure or the mismatch, or else to the newest state of any
+// member.
 func (r *simulation) checker() *checker {
 	newest := r.failed
 	for _, m := range r.members {
@@ -149,7 +160,7 @@ func (r *simulation) checker() *checker {
 		}
 	}
 	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
-		newest = r.mismatched // a restored backup has undone it since
+		newest = r.mismatched // a restored backup has put the mismatch on another branch
 	}
 	var log []event
 	for m := newest; m.before != nil; m = m.before {

@@ -14,28 +14,28 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// text describes a value completely, with one line for each part, such as
+// text describes a value completely, with one line for each leaf, such as
 //
 //	.accounts["ann"].balance = 7
 //
-// Equal values have equal texts, also in different places of memory. Locks, functions and channels
-// are left out, and so are empty maps and slices.
+// Equal values have equal texts, whatever their addresses. Locks, functions and channels are left out, and so are
+// empty maps and slices.
 func text(v any) string {
 	w := &textWriter{seen: map[reference]bool{}}
 	w.value("", reflect.ValueOf(v))
 	return strings.Join(w.lines, "\n")
 }
 
-// leaves returns the lines of a value's [text] by their paths. Unlike that text, it also has a line for an entry or an
-// element that has no parts, such as the member of a set, and only one line for a typed.Log.
+// leaves returns the lines of a value's [text] as a map from path to value. Unlike text, it also includes map entries
+// and list elements that have no content, such as the members of a set, and it describes a typed.Log in one line.
 func leaves(v any) map[string]string {
 	w := &textWriter{seen: map[reference]bool{}, leaves: map[string]string{}}
 	w.value("", reflect.ValueOf(v))
 	return w.leaves
 }
 
-// changedPaths returns, in order, the paths at which the [leaves] of two values differ. Those that only before has come
-// last, because they say least.
+// changedPaths returns the sorted paths at which the [leaves] of two values differ. Removed paths come last, because
+// they are the least informative.
 func changedPaths(before, after map[string]string) []string {
 	var changed, removed []string
 	for path, leaf := range after {
@@ -53,13 +53,15 @@ func changedPaths(before, after map[string]string) []string {
 	return append(changed, removed...)
 }
 
-// plainError is what [errors.New] makes, and most state machines return to refuse a command.
+// plainError is the type behind [errors.New], which most state machines use to reject a command.
 var plainError = reflect.TypeOf(errors.New("")).Elem()
 
 type textWriter struct {
-	lines  []string
-	seen   map[reference]bool // those that lead here
-	leaves map[string]string  // nil unless the writer is that of [leaves]
+	lines []string
+	// seen has the references on the path to the current value, to detect cycles.
+	seen map[reference]bool
+	// leaves also receives each line by its path. It is nil unless the function [leaves] created the writer.
+	leaves map[string]string
 }
 
 // reference identifies a pointer, map or slice.
@@ -90,7 +92,7 @@ func (w *textWriter) element(path string, v reflect.Value) {
 const maxLines = 100_000
 
 func (w *textWriter) value(path string, v reflect.Value) {
-	// A field may lead into a database's memory map, which is longer than its file.
+	// A field may point into a database's memory map, which faults when it is read beyond the end of the file.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -139,7 +141,7 @@ func (w *textWriter) value(path string, v reflect.Value) {
 func (w *textWriter) fields(path string, v reflect.Value) {
 	switch v.Type().PkgPath() {
 	case "sync", "context", "testing", "log/slog", "github.com/jraft-go/jraft/node":
-		return // no state, or not that of a state machine
+		return // these types are not part of the replicated state
 	}
 	if v.CanInterface() {
 		if t, ok := v.Interface().(time.Time); ok {
@@ -186,7 +188,7 @@ func (w *textWriter) entries(path string, v reflect.Value) {
 
 const typedPackage = "github.com/jraft-go/jraft/typed"
 
-// orderedEntries describes a typed.Map, whose fields differ with the order of its changes.
+// orderedEntries describes a typed.Map by its entries, because its internal fields depend on the order of the writes.
 func (w *textWriter) orderedEntries(path string, v reflect.Value) {
 	for key, value := range pointerTo(v).MethodByName("All").Call(nil)[0].Seq2() {
 		w.element(path+"["+text(key.Interface())+"]", value)
@@ -226,7 +228,7 @@ func brief(s string) string {
 	return s
 }
 
-// difference shows where two texts begin to differ.
+// difference returns excerpts of two texts around the first byte in which they differ.
 func difference(a, b string) string {
 	at := 0
 	for at < len(a) && at < len(b) && a[at] == b[at] {
@@ -237,8 +239,8 @@ func difference(a, b string) string {
 	return part(a) + " and " + part(b)
 }
 
-// changed returns the first part in which two state machines differ, with its two values. The
-// path is empty if there is none.
+// changed returns the first path at which two state machines differ, with the value in each. The path is empty if they
+// don't differ.
 func changed(a, b fsm.StateMachine) (path, inA, inB string) {
 	before, after := parts(text(fieldsOf(a))), parts(text(fieldsOf(b)))
 	for path := range after {
@@ -254,7 +256,7 @@ func changed(a, b fsm.StateMachine) (path, inA, inB string) {
 	return "", "", ""
 }
 
-// fieldDifference is [changed] as a clause, or "".
+// fieldDifference formats the result of [changed] for a message. It returns "" if the machines don't differ.
 func fieldDifference(a, b fsm.StateMachine) string {
 	if path, inA, inB := changed(a, b); path != "" {
 		return fmt.Sprintf("%s is %s or %s", path, inA, inB)
@@ -262,7 +264,7 @@ func fieldDifference(a, b fsm.StateMachine) string {
 	return ""
 }
 
-// parts returns the lines of a text by what is before the equals sign.
+// parts parses the result of [text] into a map from path to value.
 func parts(text string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(text) {

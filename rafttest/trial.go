@@ -15,27 +15,44 @@ import (
 // mistake; see mistakes.go.
 type checker struct {
 	*settings
-	empty string // the state of the very first machine, when it was new
+	// empty is the state of the test's very first state machine before it applied anything.
+	empty string
 
-	log       []event          // what was applied, and some of it again
-	past      int              // how much of log was applied
-	saved     map[int]*content // snapshots, by the number of events in them
-	members   []saved          // what the members have now
-	mismatch  string           // see journal
-	backup    bool             // see journal
-	hint      string           // what would be a mistake in another program
-	notes     notes            // see WithStrictChecks
-	queries   []query          // that the test has asked
-	alone     bool             // no other test runs, see isAlone
-	reference *trial           // the first one
-	found     int              // which check of firstMistake has found something
+	// log has the events that the members have applied, followed by some repeated commands; see repeat.
+	log []event
+	// numApplied is the number of events in log that precede the repeated commands.
+	past int
+	// saved has the snapshots that changesWhileSaving has taken, by the number of events that they cover.
+	saved map[int]*content
+	// members has a snapshot of the current state of each member.
+	members []saved
+	// mismatch describes the first difference between members. It is empty if there is none.
+	mismatch string
+	// backup is true if a backup was restored, so that the members' states don't follow from log.
+	backup bool
+	// hint describes a result that would be a mistake if the program used sessions.
+	hint string
+	// notes are the likely bugs that fail the test only with WithStrictChecks.
+	notes notes
+	// queries are the typed queries that the test has run.
+	queries []query
+	// canSetZone is true if the checker may change time.Local.
+	alone bool
+	// reference is the first replay, with which the other replays are compared.
+	reference *trial
+	// found is the position in firstMistake of the check that found a mistake, or panics or hangs.
+	found int
 
-	machines  []fsm.StateMachine               // all that were created
-	first     atomic.Pointer[fsm.StateMachine] // of them, for messages
-	at, calls atomic.Int64                     // the event being applied, and how many were before
+	// machines are all state machines that the checker has created and must close.
+	machines []fsm.StateMachine
+	// first is the first of those machines. It is used to format commands in messages.
+	first atomic.Pointer[fsm.StateMachine]
+	// at is the position in log of the event being applied. calls counts state machine calls, so that guard can detect
+	// a hang.
+	at, calls atomic.Int64
 }
 
-// What checker.found says if it was none of the checks.
+// These are the values of checker.found if a state machine has panicked or has not returned.
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
@@ -48,26 +65,31 @@ type saved struct {
 	*content
 }
 
-// trial is a new state machine that applies the log.
+// replayRun is a new state machine to which the checker applies the log, with everything that it has returned.
 type trial struct {
 	machine fsm.StateMachine
-	begun   string       // its state when it was new
-	given   []raft.Entry // with the data that the machine got
-	results []string     // of each event, as text
-	values  []any        // the same as it was returned
-	state   string       // at the end
+	// begun is the machine's state before it applied anything.
+	begun string
+	// given are the copies of the entries that the machine received, and may have modified.
+	given []raft.Entry
+	// results has the result of each event, formatted as text when it was returned.
+	results []string
+	// values has the result of each event as the machine returned it.
+	values []any
+	// state is the machine's state after the last event.
+	state string
 }
 
-// returns notes the result of an event.
+// recordResult stores the result of event i in t.
 func (c *checker) returns(t *trial, i int, value any) {
 	t.results[i], t.values[i] = resultText(t.machine, c.log[i].Data, value), value
 }
 
-// find returns the first mistake, with what to do about it, or "". A state machine that panics or
-// hangs is one, too.
+// find returns the first mistake, with advice, or "". A panic or a hang of a state machine counts as a mistake.
 func (c *checker) find() string { return c.guard(c.firstMistake) }
 
-// guard runs a check that calls state machines.
+// guard runs check in a goroutine, and returns its result. If a state machine panics, exits the goroutine or hangs,
+// guard returns a message about that instead.
 func (c *checker) guard(check func() string) string {
 	found := make(chan string, 1)
 	go func() {
@@ -127,7 +149,7 @@ func (c *checker) begin() *trial {
 		results: make([]string, len(c.log)), values: make([]any, len(c.log))}
 }
 
-// replay lets a new state machine apply the whole log. size is that of batches, if it takes any.
+// replay applies the whole log to a new state machine. An [fsm.BatchApplier] gets batches of up to size commands.
 func (c *checker) replay(size int) *trial {
 	t := c.begin()
 	c.apply(t, 0, len(c.log), size)
@@ -141,7 +163,7 @@ func (c *checker) close() {
 	}
 }
 
-// apply applies a part of the log.
+// apply applies c.log[from:to] to t. An [fsm.BatchApplier] gets batches of up to size commands.
 func (c *checker) apply(t *trial, from, to, size int) {
 	batcher, batches := t.machine.(fsm.BatchApplier)
 	for i := from; i < to; i++ {
@@ -201,7 +223,7 @@ func (c *checker) stateOf(m fsm.StateMachine) string {
 	return s.String()
 }
 
-// resume restores a snapshot that covers the first events, and applies the others.
+// resume restores the snapshot s, which includes the first covered events, and applies the rest of the log.
 func (c *checker) resume(t *trial, covered int, s *content) error {
 	if err := c.restore(t.machine, covered, s); err != nil {
 		return err
@@ -224,7 +246,8 @@ func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
 	return err
 }
 
-// differ says where b differs from a, from an event on, or returns "".
+// differ describes the first difference between two replays, in the results from event from on or in the final state.
+// It returns "" if there is none.
 func (c *checker) differ(a, b *trial, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {
@@ -241,8 +264,8 @@ func (c *checker) differ(a, b *trial, from int) string {
 	return ""
 }
 
-// stateDifference shows how two states differ. The snapshot of package typed means nothing to
-// users, and any other may be binary, so it also names a field.
+// stateDifference describes how two states differ. It names a differing field if it can, because the bytes of a typed
+// snapshot mean nothing to users, and other snapshots may be binary too.
 func stateDifference(a, b *trial) string {
 	field, bytes := fieldDifference(a.machine, b.machine), difference(a.state, b.state)
 	switch _, typed := a.machine.(typedMachine); {

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// typedMachine is a state machine of package typed, whose commands and results are not meant to be
-// read as they are.
+// typedMachine has the methods that a state machine of package typed provides for tests, for example to decode its
+// commands and results.
 type typedMachine interface {
 	TypedVersion() uint32
 	TypedState() any
@@ -42,8 +42,8 @@ func typedWithin(m fsm.StateMachine) fsm.StateMachine {
 	return nil
 }
 
-// withoutKeys returns the commands that have an idempotency key, without it. To repeat them only as
-// they are would change nothing.
+// withoutKeys returns a copy of each command that has an idempotency key, with the key removed. Repeating such a
+// command with its key would not change the state.
 func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 	if t, ok := m.(typedMachine); ok {
 		for _, cmd := range commands {
@@ -55,8 +55,8 @@ func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 	return all
 }
 
-// withAlarms returns commands of which every fourth rings one of the state machine's alarms, if
-// that is due. In a simulation no member does that by itself.
+// withAlarms wraps a command generator so that about every fourth command fires one of the state machine's alarms, if
+// that alarm is due. Simulated members don't fire alarms by themselves.
 func withAlarms(m fsm.StateMachine, command func(*rand.Rand) []byte) func(*rand.Rand) []byte {
 	t, ok := m.(typedMachine)
 	if !ok || len(t.TypedAlarms()) == 0 {
@@ -71,7 +71,7 @@ func withAlarms(m fsm.StateMachine, command func(*rand.Rand) []byte) func(*rand.
 	}
 }
 
-// versionOf returns the version that the commands of a state machine need, as far as it says.
+// versionOf returns the application version of a typed state machine, and 0 for any other state machine.
 func versionOf(m fsm.StateMachine) uint32 {
 	if t, ok := m.(typedMachine); ok {
 		return t.TypedVersion()
@@ -79,7 +79,7 @@ func versionOf(m fsm.StateMachine) uint32 {
 	return 0
 }
 
-// fieldsOf returns the value whose fields the user has written.
+// fieldsOf returns the value that has the user's fields: the state of a typed machine, or else m itself.
 func fieldsOf(m fsm.StateMachine) any {
 	if t, ok := m.(typedMachine); ok {
 		return t.TypedState()

@@ -10,8 +10,8 @@ import (
 // which virtual time begins.
 var farZone = time.FixedZone("far", -(9*60+30)*60)
 
-// isAlone reports whether a test may change time.Local: it is not parallel, and the race detector
-// is off, which would object to any goroutine that reads the clock.
+// canSetTimeZone reports whether a test may change time.Local. That requires that the test is not parallel, and that
+// the race detector is off, which would report any goroutine that reads the clock.
 func isAlone(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // Setenv panics in a parallel test
 	t.Setenv(seedVariable, os.Getenv(seedVariable))
