@@ -126,7 +126,7 @@ func (c *chaos) ask(m *member, snapshot bool) {
 		return
 	}
 	c.pending.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if snapshot {
 			_, _ = n.Snapshot(ctx) // the member may crash

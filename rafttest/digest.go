@@ -8,13 +8,13 @@ import (
 
 // digestsDiffer looks for equal states with different digests, which Node.Verify would report as
 // diverged.
-func (c *checker) digestsDiffer(first *trial) string {
+func (c *checker) digestsDiffer(first *replayRun) string {
 	if _, ok := first.machine.(fsm.Digester); !ok {
 		return ""
 	}
 	early, late, done := c.begin(), c.begin(), 0
-	cuts := c.cuts()
-	for i, cut := range cuts {
+	snapshotPoints := c.snapshotPoints()
+	for i, cut := range snapshotPoints {
 		c.apply(early, done, cut, 1)
 		c.apply(late, done, cut, len(c.log))
 		restored := c.begin()
@@ -24,7 +24,7 @@ func (c *checker) digestsDiffer(first *trial) string {
 		want := pinDigest(early.machine)()
 		twin, afterRestore := pinDigest(late.machine)(), pinDigest(restored.machine)()
 		pinned := pinDigest(late.machine)
-		done = append(cuts, len(c.log))[i+1]
+		done = append(snapshotPoints, len(c.log))[i+1]
 		c.apply(early, cut, done, 1)
 		c.apply(late, cut, done, len(c.log))
 		for _, other := range []struct {

@@ -20,7 +20,7 @@ import (
 )
 
 // waitLimit is the timeout, in virtual time, for anything that the test waits for.
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // Group is a group of members in virtual time.
 type Group struct {
@@ -33,8 +33,8 @@ type Group struct {
 	queries queries
 	panics  refusedPanics
 	// delayed is the check that the last SameState has prepared for the end of the test. It may be nil.
-	later *later
-	alone bool
+	delayed    *delayedReplay
+	canSetZone bool
 	// applied are the commands that the test has passed to Apply.
 	applied [][]byte
 	// replay is appended to failure messages, and says how to repeat the last call of Chaos.
@@ -117,7 +117,7 @@ func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Opt
 	}
 	repeatable(t, 1)
 	g := &Group{t: t, settings: settings{machine: machine}, network: transport.NewNetwork(1)}
-	g.alone = isAlone(t)
+	g.canSetZone = canSetTimeZone(t)
 	g.journal.sessions = map[raft.LogID]bool{}
 	for _, o := range opts {
 		o(&g.settings)
@@ -193,7 +193,7 @@ func (g *Group) Apply(cmd []byte) any {
 	g.applied = append(g.applied, slices.Clone(cmd))
 	shown := func() string { return commandText(g.members[0].observer.machine, cmd) }
 	for range 10 {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		lead := g.Leader()
 		r, err := g.Node(lead).Apply(ctx, cmd)
 		cancel()
@@ -231,9 +231,9 @@ func (g *Group) running() (all []*member) {
 // wait polls until ok returns true. After waitLimit it fails the test with problem as the message.
 func (g *Group) wait(problem string, ok func() bool) {
 	g.t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(waitLimit); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			g.fail("waited %v: %s%s", patience, problem, g.describe())
+			g.fail("waited %v: %s%s", waitLimit, problem, g.describe())
 		}
 	}
 }
@@ -284,8 +284,8 @@ func (g *Group) stop() {
 	}
 	g.reportPanics()
 	if g.t.Failed() {
-		g.later.close()
-	} else if mistake := g.later.finish(); mistake != "" {
+		g.delayed.close()
+	} else if mistake := g.delayed.finish(); mistake != "" {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 	if left := leftBehind(); left != "" {

@@ -8,25 +8,25 @@ import (
 // delayedReplay finds state machines that read the clock only for distant deadlines, such as an expiry after a month.
 // It applies the log twice, decades apart. The time must not jump during the test, and with running members a virtual
 // year would take hours. So the check is prepared during the test, and runs after all members have stopped.
-type later struct {
+type delayedReplay struct {
 	*checker
 	// soon and late are empty state machines, which apply the log before and after the jump in time.
-	soon, late *trial
+	soon, late *replayRun
 }
 
 // prepareDelayedReplay is called after the checker has found no mistake. The caller must call finish or close on the
 // result, which is nil if there is nothing to replay.
-func (c *checker) prepareLater() *later {
-	if c.backup || c.past == 0 {
+func (c *checker) prepareDelayedReplay() *delayedReplay {
+	if c.backup || c.numApplied == 0 {
 		return nil
 	}
 	// Create the state machines now, because the resources that they need may be gone after the test.
 	own := newChecker(c.settings, c.log)
-	own.past, own.reference = c.past, c.reference
-	return &later{own, own.begin(), own.begin()}
+	own.numApplied, own.reference = c.numApplied, c.reference
+	return &delayedReplay{own, own.begin(), own.begin()}
 }
 
-func (l *later) close() {
+func (l *delayedReplay) close() {
 	if l != nil {
 		l.checker.close()
 	}
@@ -34,12 +34,12 @@ func (l *later) close() {
 
 // finish runs the check, and returns the mistake or "". It skips the check if another goroutine is still in the
 // bubble, because that goroutine might keep running through the decades.
-func (l *later) finish() string {
+func (l *delayedReplay) finish() string {
 	defer l.close()
 	if l == nil {
 		return ""
 	}
-	differ := func(want, t *trial) string {
+	differ := func(want, t *replayRun) string {
 		return l.guard(func() string {
 			l.apply(t, 0, len(l.log), 1)
 			t.state = l.stateOf(t.machine)

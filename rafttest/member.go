@@ -27,8 +27,8 @@ type member struct {
 	group *Group
 	id    raft.PeerID
 	// crashRand decides which unsynced data survives a crash.
-	chance *rand.PCG
-	disk   disk
+	crashRand *rand.PCG
+	disk      disk
 	// delay is the time.Duration by which each write to the log is delayed.
 	delay atomic.Int64
 
@@ -41,8 +41,8 @@ type member struct {
 }
 
 func newMember(g *Group, id raft.PeerID) *member {
-	m := &member{group: g, id: id, chance: rand.NewPCG(1, uint64(len(g.members)))}
-	m.disk = disk{vfs.NewMem(rand.New(m.chance))}
+	m := &member{group: g, id: id, crashRand: rand.NewPCG(1, uint64(len(g.members)))}
+	m.disk = disk{vfs.NewMem(rand.New(m.crashRand))}
 	return m
 }
 
@@ -134,7 +134,7 @@ func (m *member) reboot() bool {
 
 // shutdown stops the member gracefully. It returns false if the member's goroutines don't exit in time.
 func (m *member) shutdown() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	if m.node.Stop(ctx) != nil {
 		return false

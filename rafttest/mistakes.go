@@ -21,7 +21,7 @@ func (c *checker) firstMistake() string {
 	}
 	first := c.firstReplay()
 	c.reference = first
-	for i, check := range []func(*trial) string{
+	for i, check := range []func(*replayRun) string{
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
 		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
 		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex, c.dependsOnPast,
@@ -35,7 +35,7 @@ func (c *checker) firstMistake() string {
 	return ""
 }
 
-func (c *checker) changesEntries(first *trial) string {
+func (c *checker) changesEntries(first *replayRun) string {
 	given := first.given
 	for _, e := range c.log {
 		if e.Kind == raft.EntryConfiguration {
@@ -51,7 +51,7 @@ func (c *checker) changesEntries(first *trial) string {
 	return ""
 }
 
-func (c *checker) changesResults(first *trial) string {
+func (c *checker) changesResults(first *replayRun) string {
 	for i, was := range first.results {
 		now := resultText(first.machine, c.log[i].Data, first.values[i])
 		if now != was && c.log[i].Kind == raft.EntryCommand {
@@ -65,13 +65,15 @@ func (c *checker) changesResults(first *trial) string {
 
 // sharesState detects state that is shared between state machines. It compares two new machines, one created before
 // and one after another machine applied the log.
-func (c *checker) sharesState(first *trial) string { return outlived(first.begun, c.begin().begun) }
+func (c *checker) sharesState(first *replayRun) string {
+	return leakedState(first.begun, c.begin().begun)
+}
 
 // beginsWithState detects state that the members have leaked. It compares two new state machines, one created before
 // the members started and one after they applied the log.
-func (c *checker) beginsWithState(first *trial) string { return outlived(c.empty, first.begun) }
+func (c *checker) beginsWithState(first *replayRun) string { return leakedState(c.empty, first.begun) }
 
-func outlived(before, now string) string {
+func leakedState(before, now string) string {
 	if before == now {
 		return ""
 	}
@@ -81,7 +83,7 @@ func outlived(before, now string) string {
 		difference(before, now))
 }
 
-func (c *checker) savesDifferently(first *trial) string {
+func (c *checker) savesDifferently(first *replayRun) string {
 	const attempts, enough = 20, 16 << 20
 	for i := 0; i < attempts && i*len(first.state) < enough; i++ {
 		if now := c.stateOf(first.machine); now != first.state {
@@ -94,7 +96,7 @@ func (c *checker) savesDifferently(first *trial) string {
 	return ""
 }
 
-func (c *checker) dependsOnChance(first *trial) string {
+func (c *checker) dependsOnChance(first *replayRun) string {
 	for range 3 { // all at the same moment of virtual time
 		if d := c.differ(first, c.replay(1), 0); d != "" {
 			return "the same log gives different results: " + d + "\nApply must depend only on the state " +
@@ -105,7 +107,7 @@ func (c *checker) dependsOnChance(first *trial) string {
 	return ""
 }
 
-func (c *checker) dependsOnClock(first *trial) string {
+func (c *checker) dependsOnClock(first *replayRun) string {
 	<-time.After(1234567 * time.Microsecond)
 	if d := c.differ(first, c.replay(1), 0); d != "" {
 		return "the same log gives different results a second later: " + d + "\nThe state must not " +
@@ -115,7 +117,7 @@ func (c *checker) dependsOnClock(first *trial) string {
 	return ""
 }
 
-func (c *checker) dependsOnBatches(first *trial) string {
+func (c *checker) dependsOnBatches(first *replayRun) string {
 	if _, ok := first.machine.(fsm.BatchApplier); !ok {
 		return ""
 	}
@@ -130,12 +132,12 @@ func (c *checker) dependsOnBatches(first *trial) string {
 
 // snapshotPoints returns the positions in the log, as numbers of events, at which the checks take snapshots. These are
 // up to 8 evenly spaced positions, the last at the end of the applied log, and all positions marked as restored.
-func (c *checker) cuts() (all []int) {
+func (c *checker) snapshotPoints() (all []int) {
 	const most = 8
 	for i := range most {
-		all = append(all, c.past*(i+1)/most)
+		all = append(all, c.numApplied*(i+1)/most)
 	}
-	for i, e := range c.log[:c.past] {
+	for i, e := range c.log[:c.numApplied] {
 		if e.restored {
 			all = append(all, i+1)
 		}
@@ -147,13 +149,13 @@ func (c *checker) cuts() (all []int) {
 
 // changesWhileSaving detects a Saver that shares memory with the live state. It takes each snapshot twice, and writes
 // one at once and the other after more entries were applied. It also fills c.saved for the later checks.
-func (c *checker) changesWhileSaving(first *trial) string {
+func (c *checker) changesWhileSaving(first *replayRun) string {
 	early, late := c.begin(), c.begin()
 	done := 0
-	for i, cut := range c.cuts() {
+	for i, cut := range c.snapshotPoints() {
 		c.apply(early, done, cut, 1)
 		c.apply(late, done, cut, 1)
-		done = append(c.cuts(), len(c.log))[i+1]
+		done = append(c.snapshotPoints(), len(c.log))[i+1]
 		now, err := save(early.machine)
 		if err != nil {
 			return fmt.Sprintf("no snapshot can be taken at %s: %v", c.event(cut-1), err)
@@ -184,7 +186,7 @@ func (c *checker) changesWhileSaving(first *trial) string {
 	return ""
 }
 
-func (c *checker) losesState(first *trial) string {
+func (c *checker) losesState(first *replayRun) string {
 	return c.restoresBadly(first, false, c.lossAdvice)
 }
 
@@ -204,7 +206,7 @@ func (c *checker) lossAdvice(cut int) string {
 		"use, or derive it with typed.Rebuild. If it may be lost, say what matters with WithState"
 }
 
-func (c *checker) keepsState(first *trial) string {
+func (c *checker) keepsState(first *replayRun) string {
 	return c.restoresBadly(first, true, func(int) string {
 		return "That is only so if the state machine was used before. Restore must replace the whole " +
 			"state: make new maps and slices, and set every field"
@@ -213,8 +215,8 @@ func (c *checker) keepsState(first *trial) string {
 
 // restoresBadly restores each snapshot, applies the rest of the log, and compares the outcome with first. If used is
 // true, it restores into state machines that have already applied the whole log, and otherwise into new ones.
-func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) string) string {
-	for _, cut := range c.cuts() {
+func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
+	for _, cut := range c.snapshotPoints() {
 		t := c.begin()
 		if used {
 			c.apply(t, 0, len(c.log), 1)
@@ -222,14 +224,14 @@ func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) st
 		if err := c.restore(t.machine, cut, c.saved[cut]); err != nil {
 			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
 		}
-		c.apply(t, cut, c.past, 1)
+		c.apply(t, cut, c.numApplied, 1)
 		before := c.differsBeforeRepeats(t)
-		c.apply(t, c.past, len(c.log), 1)
+		c.apply(t, c.numApplied, len(c.log), 1)
 		t.state = c.stateOf(t.machine)
 		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
 			c.log[cut-1].restored = true // so that shrink also tries this point in shorter logs
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
-				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.clue(cut, used))
+				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.wrongFieldHint(cut, used))
 		}
 	}
 	return ""
@@ -237,20 +239,20 @@ func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) st
 
 // differsBeforeRepeats compares a restored typed state with a replayed one before the repeated commands at the end of
 // the log can hide a difference. It skips other state machines, which may still contain expired data at this point.
-func (c *checker) differsBeforeRepeats(t *trial) string {
+func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
 	}
-	if t.state = c.stateOf(t.machine); t.state == c.saved[c.past].String() {
+	if t.state = c.stateOf(t.machine); t.state == c.saved[c.numApplied].String() {
 		return ""
 	}
 	replayed := c.begin()
-	c.apply(replayed, 0, c.past, 1)
+	c.apply(replayed, 0, c.numApplied, 1)
 	replayed.state = c.stateOf(replayed.machine)
-	return fmt.Sprintf("after %s, %s", c.event(c.past-1), stateDifference(replayed, t))
+	return fmt.Sprintf("after %s, %s", c.event(c.numApplied-1), stateDifference(replayed, t))
 }
 
-func (c *checker) contradictsModel(first *trial) string {
+func (c *checker) contradictsModel(first *replayRun) string {
 	if c.model == nil {
 		return ""
 	}
@@ -278,12 +280,12 @@ func pointerType(result any) string {
 
 // dependsOnPast compares the first replay, which applied the log in one instant, with the results and states of the
 // members, for which time passed between the entries.
-func (c *checker) dependsOnPast(first *trial) string {
+func (c *checker) dependsOnPast(first *replayRun) string {
 	if len(c.members) == 0 {
 		return "" // there are no members' states to compare, as while the log is being shrunk
 	}
 	differ := c.mismatch
-	for i, e := range c.log[:c.past] {
+	for i, e := range c.log[:c.numApplied] {
 		if e.Kind == raft.EntryCommand && e.result != first.results[i] && differ == "" {
 			differ = fmt.Sprintf("%s has returned %s on %s, and returns %s if the whole log is applied at "+
 				"once", c.event(i), brief(e.result), e.by, brief(first.results[i]))
@@ -307,7 +309,7 @@ func (c *checker) sameMembers() string {
 		return c.mismatch
 	}
 	t := c.begin()
-	if err := c.resume(t, c.past, c.members[0].content); err != nil {
+	if err := c.resume(t, c.numApplied, c.members[0].content); err != nil {
 		return fmt.Sprintf("Restore of the snapshot of %s fails: %v", c.members[0].id, err)
 	}
 	return c.compare(t, "that of "+string(c.members[0].id))
@@ -315,10 +317,10 @@ func (c *checker) sameMembers() string {
 
 // compare describes the first member whose state differs from want, or returns "". Each member's snapshot is first
 // restored and given the repeated commands. That removes expired data, which only some members may still have.
-func (c *checker) compare(want *trial, whose string) string {
+func (c *checker) compare(want *replayRun, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()
-		if err := c.resume(t, c.past, m.content); err != nil {
+		if err := c.resume(t, c.numApplied, m.content); err != nil {
 			return fmt.Sprintf("Restore of the snapshot of %s fails: %v", m.id, err)
 		}
 		if t.state != want.state {
@@ -329,7 +331,7 @@ func (c *checker) compare(want *trial, whose string) string {
 }
 
 // wrongFieldHint returns a sentence that names a field which is wrong after a restore, or "".
-func (c *checker) clue(cut int, used bool) string {
+func (c *checker) wrongFieldHint(cut int, used bool) string {
 	want, got := c.begin(), c.begin()
 	c.apply(want, 0, cut, 1)
 	if used {
@@ -345,7 +347,7 @@ func (c *checker) clue(cut int, used bool) string {
 }
 
 // losesIndex checks that an [fsm.Durable] reports the right applied index after each command and after a restore.
-func (c *checker) losesIndex(first *trial) string {
+func (c *checker) losesIndex(first *replayRun) string {
 	if _, durable := first.machine.(fsm.Durable); !durable {
 		return ""
 	}

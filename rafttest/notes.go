@@ -49,7 +49,7 @@ func (all *notes) add(found ...note) (added notes) {
 
 // commandsSlip looks for the likely bugs that [WithStrictChecks] lists, and adds them to c.notes. It returns the first
 // as a mistake only if that option is set.
-func (c *checker) commandsSlip(first *trial) string {
+func (c *checker) commandsSlip(first *replayRun) string {
 	if _, typed := first.machine.(typedMachine); !typed {
 		return ""
 	}
@@ -60,7 +60,7 @@ func (c *checker) commandsSlip(first *trial) string {
 	return c.notes[0].text
 }
 
-func (c *checker) findSlips(first *trial) {
+func (c *checker) findSlips(first *replayRun) {
 	if !c.strict {
 		// The search encodes values that the program never stores. If that panics, the test must pass all the same.
 		defer func() { _ = recover() }()
@@ -70,7 +70,7 @@ func (c *checker) findSlips(first *trial) {
 }
 
 // commandName returns the name of the typed command of an event.
-func (c *checker) commandName(t *trial, i int) string {
+func (c *checker) commandName(t *replayRun, i int) string {
 	name, _, _ := t.machine.(typedMachine).TypedCommand(c.log[i].Data)
 	return name
 }
@@ -89,7 +89,7 @@ func (g *Group) logNotes(found notes) {
 func (g *Group) checkSlips() {
 	c := g.checker()
 	defer c.close()
-	if !c.strict || c.backup || c.past == g.checked {
+	if !c.strict || c.backup || c.numApplied == g.checked {
 		return
 	}
 	mistake := c.guard(func() string { return c.commandsSlip(c.firstReplay()) })

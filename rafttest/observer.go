@@ -21,7 +21,7 @@ type observer struct {
 	log     logmanager.Store
 	// semaphore is full while a method of machine runs. It is not a mutex, because virtual time stands still while a
 	// goroutine waits for a mutex.
-	turn chan struct{}
+	semaphore chan struct{}
 	// call is the method call of machine that is in progress, or nil.
 	call atomic.Pointer[call]
 }
@@ -37,7 +37,7 @@ func newObserver(m *member) *observer {
 		t.TypedOnQuery(m.group.queries.add)
 	}
 	return &observer{id: m.id, machine: machine, journal: &m.group.journal, log: m.log,
-		panics: &m.group.panics, turn: make(chan struct{}, 1)}
+		panics: &m.group.panics, semaphore: make(chan struct{}, 1)}
 }
 
 // wrapped returns the observer as a state machine that implements BatchApplier, BackupChecker and Digester exactly if
@@ -114,11 +114,11 @@ func (c checkObserver) CheckBackup(r fsm.SnapshotReader) error {
 
 // enter serializes and records a call of the user's state machine. Call enter before the method, and leave after it.
 func (o *observer) enter(format string, args ...any) (leave func()) {
-	o.turn <- struct{}{}
+	o.semaphore <- struct{}{}
 	o.call.Store(&call{fmt.Sprintf(format, args...), time.Now()})
 	return func() {
 		o.call.Store(nil)
-		<-o.turn
+		<-o.semaphore
 	}
 }
 

@@ -46,10 +46,10 @@ func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 
 // firstReplay is like [checker.replay], but also removes from c.log those repeated commands that panic in a trial run,
 // because a member would have rejected them. It must be the checker's first replay.
-func (c *checker) firstReplay() *trial {
+func (c *checker) firstReplay() *replayRun {
 	t := c.begin()
-	c.apply(t, 0, c.past, 1)
-	for i := c.past; i < len(c.log); {
+	c.apply(t, 0, c.numApplied, 1)
+	for i := c.numApplied; i < len(c.log); {
 		c.at.Store(int64(i))
 		if n, panics := panicsOnTrial(t.machine, c.log[i].Entry); panics {
 			c.notes.add(n)

@@ -38,7 +38,7 @@ func (q *queries) list() []query {
 
 // ask runs a query, and returns the answer as [text]. The test may never have run the query in this state, so a panic
 // is treated like any other answer.
-func (c *checker) ask(t *trial, q query) (answer string) {
+func (c *checker) ask(t *replayRun, q query) (answer string) {
 	defer func() {
 		if recover() != nil {
 			answer = "a panic"
@@ -48,7 +48,7 @@ func (c *checker) ask(t *trial, q query) (answer string) {
 	return text(t.machine.(typedMachine).TypedAnswer(q.name, []byte(q.arg)))
 }
 
-func (q query) text(t *trial) string {
+func (q query) text(t *replayRun) string {
 	if arg := text(t.machine.(typedMachine).TypedQueryArgument(q.name, []byte(q.arg))); arg != "" {
 		return "the query " + q.name + " " + brief(arg)
 	}
@@ -57,14 +57,14 @@ func (q query) text(t *trial) string {
 
 // queryWrites detects queries that change the state. It runs the test's queries after each of the first entries, and
 // at the snapshot points. It compares only the stored state, because a query may keep a cache under its own lock.
-func (c *checker) queryWrites(*trial) string {
+func (c *checker) queryWrites(*replayRun) string {
 	if len(c.queries) == 0 {
 		return ""
 	}
 	const early = 20
-	t, cuts := c.begin(), c.cuts()
-	for i := range c.past {
-		if c.apply(t, i, i+1, 1); i >= early && !slices.Contains(cuts, i+1) {
+	t, snapshotPoints := c.begin(), c.snapshotPoints()
+	for i := range c.numApplied {
+		if c.apply(t, i, i+1, 1); i >= early && !slices.Contains(snapshotPoints, i+1) {
 			continue
 		}
 		before := c.stateOf(t.machine)
@@ -97,12 +97,12 @@ func (c *checker) writingQuery(events int) string {
 
 // losesAnswers runs the test's queries after a restore, and again after the rest of the log. That detects lost state
 // that affects only queries, and no command.
-func (c *checker) losesAnswers(first *trial) string {
+func (c *checker) losesAnswers(first *replayRun) string {
 	if len(c.queries) == 0 || c.state != nil { // with WithState, the test has said what matters
 		return ""
 	}
 	replayed, done := c.begin(), 0
-	for _, cut := range c.cuts() {
+	for _, cut := range c.snapshotPoints() {
 		c.apply(replayed, done, cut, 1)
 		restored := c.begin()
 		if done = cut; c.restore(restored.machine, cut, c.saved[cut]) != nil {
@@ -115,7 +115,7 @@ func (c *checker) losesAnswers(first *trial) string {
 		}
 		if d != "" {
 			return fmt.Sprintf("restored from the snapshot at %s, %s\n%s%s", c.event(cut-1), d,
-				c.lossAdvice(cut), c.clue(cut, false))
+				c.lossAdvice(cut), c.wrongFieldHint(cut, false))
 		}
 	}
 	return ""
@@ -123,8 +123,8 @@ func (c *checker) losesAnswers(first *trial) string {
 
 // answersDiffer describes the first query that the two machines answer differently, or returns "". It ignores a query
 // whose answer varies on a single machine, for example with the iteration order of a map.
-func (c *checker) answersDiffer(replayed, restored *trial) string {
-	steady := func(t *trial, q query, answer string) bool {
+func (c *checker) answersDiffer(replayed, restored *replayRun) string {
+	steady := func(t *replayRun, q query, answer string) bool {
 		for range 200 { // a map of two keys keeps its order seven times in eight
 			if c.ask(t, q) != answer {
 				return false

@@ -12,8 +12,8 @@ import (
 const maxComparedBytes = 32 << 20
 
 // findChangesBeforeErrors adds a note for each command that changes the stored state and then returns an error.
-func (c *checker) findChangesBeforeErrors(first *trial) {
-	var t, before *trial // before only catches up when a changed field must be named
+func (c *checker) findChangesBeforeErrors(first *replayRun) {
+	var t, before *replayRun // before only catches up when a changed field must be named
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {
 		if !first.machine.(typedMachine).TypedRefused(value) {
@@ -49,7 +49,7 @@ func (c *checker) findChangesBeforeErrors(first *trial) {
 }
 
 // storedState returns the encoded state of a typed machine without its idempotency keys, or "" if it can't be saved.
-func storedState(t *trial) string {
+func storedState(t *replayRun) string {
 	saver, err := t.machine.(typedMachine).TypedStateSaver()
 	if err != nil || saver == nil {
 		return ""

@@ -29,12 +29,12 @@ func (g *Group) SameState() {
 	defer c.close()
 	g.reportPanics()
 	hinted := g.checked > 0
-	g.checked = c.past
+	g.checked = c.numApplied
 	if mistake := c.find(); mistake != "" {
 		g.fail("%s", mistake)
 	}
-	g.later.close()
-	g.later = c.prepareLater()
+	g.delayed.close()
+	g.delayed = c.prepareDelayedReplay()
 	g.logNotes(c.notes)
 	if c.hint != "" && !hinted {
 		g.t.Log("rafttest: " + c.hint)
@@ -64,7 +64,7 @@ func (g *Group) checkerOfMembers() *checker {
 		states = append(states, saved{m.id, s})
 	}
 	c := g.checker()
-	if c.members = states; c.past > 0 && c.log[c.past-1].Index > applied {
+	if c.members = states; c.numApplied > 0 && c.log[c.numApplied-1].Index > applied {
 		c.close()
 		return nil
 	}
@@ -76,7 +76,7 @@ func (g *Group) checkerOfMembers() *checker {
 func (g *Group) settled() (members []*member) {
 	g.t.Helper()
 	lead := g.Node(g.Leader())
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	last, err := lead.Read(ctx)
 	if err != nil {
@@ -105,7 +105,7 @@ func (g *Group) checker() *checker {
 	defer g.journal.mu.Unlock()
 	c := newChecker(&g.settings, g.journal.log())
 	c.empty, c.mismatch, c.backup = g.empty, g.journal.mismatch, g.journal.backup
-	c.queries, c.alone = g.queries.list(), g.alone
+	c.queries, c.canSetZone = g.queries.list(), g.canSetZone
 	c.repeat()
 	return c
 }
@@ -113,7 +113,7 @@ func (g *Group) checker() *checker {
 // repeat appends up to 20 of the applied commands to c.log again, so that commands follow even the last snapshot.
 func (c *checker) repeat() {
 	const again = 20
-	for i := 0; i < c.past; i += c.past/again + 1 {
+	for i := 0; i < c.numApplied; i += c.numApplied/again + 1 {
 		if e := c.log[i]; e.Kind == raft.EntryCommand {
 			last := c.log[len(c.log)-1]
 			e.Index, e.Term, e.Time = last.Index+1, last.Term, last.Time

@@ -89,7 +89,7 @@ func (c *comparison) corresponds(path string) bool {
 	}
 	was, now := c.was[path], c.now[path]
 	isType := path != methodPath.FindString(path)
-	return was != "" && now != "" && (!isType || holds(now, was)) && c.corresponds(parentOf(path))
+	return was != "" && now != "" && (!isType || sameOrWider(now, was)) && c.corresponds(parentOf(path))
 }
 
 // additions returns the new paths, except those whose parent is itself new or has changed its type.
@@ -176,12 +176,12 @@ func (c *comparison) changed(path string) {
 		c.allow("%s That suits the fix of a panic. The command is refused %s.", edit, gated)
 	case r == isCommand:
 		c.refuse("%s typed.Since names the version that added the command, and never changes.", edit)
-	case holds(now, was) && r == inArgument && c.ownCodec():
+	case sameOrWider(now, was) && r == inArgument && c.ownCodec():
 		c.refuse("%s %s %s", edit, ungated, cure[r])
 	case typeName.ReplaceAllString(was, "#") == typeName.ReplaceAllString(now, "#"):
 		c.refuse("%s If the type was only renamed or moved, and writes the same bytes, change its name "+
 			"in the file. If not: %s %s", edit, harm[r], cure[r])
-	case holds(now, was):
+	case sameOrWider(now, was):
 		c.allow("%s Use the wider range only in new commands: the earlier release can't read it.", edit)
 	default:
 		c.refuse("%s %s %s", edit, harm[r], cure[r])
@@ -284,7 +284,7 @@ var typeName = regexp.MustCompile(`\w+\.\w+`)
 var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)
 
 // sameOrWider reports whether two types are the same, except that numbers may be wider in the first.
-func holds(wide, narrow string) bool {
+func sameOrWider(wide, narrow string) bool {
 	if number.ReplaceAllString(wide, "#") != number.ReplaceAllString(narrow, "#") {
 		return false
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // envNumber returns the number in an environment variable, or 0.
-func variable(name string) uint64 {
+func envNumber(name string) uint64 {
 	n, _ := strconv.ParseUint(os.Getenv(name), 10, 64)
 	return n
 }
@@ -51,7 +51,7 @@ func repeatable(tb testing.TB, seed uint64) (ok bool) {
 func (g *Group) begin(seed uint64) *rand.Rand {
 	variables := ""
 	if seed == 0 {
-		seed = variable(seedVariable)
+		seed = envNumber(seedVariable)
 		for seed == 0 {
 			seed = rand.Uint64()
 		}
@@ -62,7 +62,7 @@ func (g *Group) begin(seed uint64) *rand.Rand {
 		g.replay += " (not exactly the same, because the test is parallel)"
 	}
 	for i, m := range g.members {
-		m.chance.Seed(seed, uint64(i)+1)
+		m.crashRand.Seed(seed, uint64(i)+1)
 	}
 	return rand.New(rand.NewPCG(seed, 0))
 }

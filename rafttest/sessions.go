@@ -18,9 +18,9 @@ func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
 // losesResults looks for a result that a session could not return to a retry after a restart. Such a result is a
 // mistake only in a program with sessions. For other programs, losesResults sets c.hint.
-func (c *checker) losesResults(first *trial) string {
-	var second *trial
-	for i, e := range c.log[:c.past] {
+func (c *checker) losesResults(first *replayRun) string {
+	var second *replayRun
+	for i, e := range c.log[:c.numApplied] {
 		needed, value := c.sessions || e.inSession, first.values[i]
 		if e.Kind != raft.EntryCommand || !needed && c.hint != "" || apply.Repeatable(value) {
 			continue
@@ -77,7 +77,7 @@ func (g *Group) checkSessions() {
 	for _, e := range c.log {
 		used = used || e.inSession
 	}
-	if !used || c.backup || c.past == g.checked {
+	if !used || c.backup || c.numApplied == g.checked {
 		return
 	}
 	mistake := c.guard(func() string { return c.losesResults(c.firstReplay()) })

@@ -44,7 +44,7 @@ func (c *checker) shrink(mistake string, late func() bool) string {
 func (c *checker) history() string {
 	const most = 20
 	var b strings.Builder
-	var t *trial
+	var t *replayRun
 	if c.found != panics {
 		t = c.replay(1)
 	}

@@ -59,9 +59,9 @@ func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.Stat
 	if raceDetector {
 		n = (n + 7) / 8
 	}
-	if one := variable(seedVariable); one != 0 {
+	if one := envNumber(seedVariable); one != 0 {
 		from, n = one, 1
-	} else if all := variable(seedsVariable); all != 0 {
+	} else if all := envNumber(seedsVariable); all != 0 {
 		n = all
 	}
 	found, reports, noted := make([]mistake, n), make([]record.Report, n), make([]notes, n)
@@ -90,12 +90,12 @@ func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.Stat
 	for _, n := range new(notes).add(slices.Concat(noted...)...) {
 		log(n.String())
 	}
-	log("rafttest: " + tested(reports))
+	log("rafttest: " + summarizeReports(reports))
 	return ""
 }
 
 // summarizeReports returns a line with the totals of all seeds, for go test -v.
-func tested(reports []record.Report) string {
+func summarizeReports(reports []record.Report) string {
 	var all record.Report
 	for i := range reports {
 		r := &reports[i]

@@ -17,9 +17,9 @@ type simulated struct {
 	*simulation
 	id      raft.PeerID
 	machine fsm.StateMachine
-	at      *moment
+	at      *historyNode
 	// from is the node of the snapshot that the machine was last restored from, or the root.
-	from *moment
+	from *historyNode
 	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
 	pinned fsm.Saver
 }
@@ -29,8 +29,8 @@ func (r *simulation) start(member int) fsm.StateMachine {
 	if before := r.members[member]; before != nil {
 		before.close()
 	}
-	m := &simulated{simulation: r, id: raft.PeerID(fmt.Sprintf("n%d", member+1)), at: r.moments[0],
-		from: r.moments[0]}
+	m := &simulated{simulation: r, id: raft.PeerID(fmt.Sprintf("n%d", member+1)), at: r.history[0],
+		from: r.history[0]}
 	m.do("the function that makes it", func() error {
 		m.machine = r.machine()
 		return nil
@@ -154,7 +154,7 @@ func (m *simulated) Snapshot() (fsm.Saver, error) {
 // at.
 type saver struct {
 	m  *simulated
-	at *moment
+	at *historyNode
 }
 
 // savedMoment is what a saver writes.
@@ -192,7 +192,7 @@ func (m *simulated) Restore(r fsm.SnapshotReader) error {
 	if err := json.NewDecoder(r).Decode(&saved); err != nil {
 		return err
 	}
-	m.at = m.moments[saved.Moment]
+	m.at = m.history[saved.Moment]
 	m.from, m.restores = m.at, append(m.restores, m.at)
 	c := &content{stream: saved.Stream, files: saved.Files}
 	m.do(fmt.Sprintf("Restore of the snapshot at entry %d", m.at.Index), func() error {

@@ -20,37 +20,37 @@ type simulation struct {
 	seed uint64
 	// members has the newest state machine of each member, by the member's number.
 	members map[int]*simulated
-	moments []*moment
+	history []*historyNode
 	// restores are the nodes whose snapshots any member has restored.
-	restores []*moment
+	restores []*historyNode
 	// empty is the state of a new state machine, captured before the run.
 	empty  string
 	report record.Report
 	// delayed is the check that follows the run. It is nil if the run has already shown a mistake.
-	later *later
-	notes notes
+	delayed *delayedReplay
+	notes   notes
 
 	// mismatch describes the first result that differed between members. It is empty if there is none.
 	mismatch string
 	// mismatched is the node at which that result differed.
-	mismatched *moment
+	mismatched *historyNode
 	// call is the state machine call that is in progress, or nil.
 	call atomic.Pointer[call]
 
 	// failure describes the first panic or error of a state machine, and failed is the node at which it happened. Once
 	// failure is set, no state machine is called again.
 	failure string
-	failed  *moment
+	failed  *historyNode
 }
 
 // historyNode is a state in the tree of all histories that the members have applied. It has the last event that led to
 // the state, and links to the state before. The tree branches where a backup was restored.
-type moment struct {
+type historyNode struct {
 	event
 	// number is the node's index in simulation.history.
 	number int
-	before *moment
-	after  map[raft.Index]*moment
+	before *historyNode
+	after  map[raft.Index]*historyNode
 	// configured is the log index of the newest configuration in this state.
 	configured raft.Index
 	// refused is true if the command panics in its trial run. A real member would have kept the command out of the
@@ -59,7 +59,7 @@ type moment struct {
 }
 
 // follows reports whether m is other or a descendant of other.
-func (m *moment) follows(other *moment) bool {
+func (m *historyNode) follows(other *historyNode) bool {
 	for m != nil && m != other {
 		m = m.before
 	}
@@ -68,19 +68,19 @@ func (m *moment) follows(other *moment) bool {
 
 func newSimulation(s *settings, seed uint64) *simulation {
 	r := &simulation{settings: s, seed: seed, members: map[int]*simulated{}}
-	r.moments = []*moment{{after: map[raft.Index]*moment{}}}
+	r.history = []*historyNode{{after: map[raft.Index]*historyNode{}}}
 	return r
 }
 
 // next returns the child of before for the event e. It creates that node if no member has reached it yet.
-func (r *simulation) next(before *moment, e event) (m *moment, isNew bool) {
+func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
 	}
-	m = &moment{event: e, number: len(r.moments), before: before, after: map[raft.Index]*moment{},
+	m = &historyNode{event: e, number: len(r.history), before: before, after: map[raft.Index]*historyNode{},
 		configured: max(before.configured, e.configuration.Index)}
 	before.after[e.Index] = m
-	r.moments = append(r.moments, m)
+	r.history = append(r.history, m)
 	return m, true
 }
 
@@ -99,12 +99,12 @@ func (r *simulation) check() mistake {
 		case violation := <-done:
 			m := r.judge(violation)
 			if r.close(); m.text == "" {
-				m.text = r.later.finish()
+				m.text = r.delayed.finish()
 			}
 			return m
-		case <-time.After(patience):
+		case <-time.After(waitLimit):
 		}
-		if c := r.call.Load(); c != nil && time.Since(c.begun) >= patience {
+		if c := r.call.Load(); c != nil && time.Since(c.begun) >= waitLimit {
 			return mistake{text: "the state machine does not return from " + c.what +
 				"\nIt must not wait for anything, such as the node, or somebody who reads from a channel"}
 		}
@@ -144,7 +144,7 @@ func (r *simulation) judge(violation string) mistake {
 		return mistake{text, c}
 	}
 	if r.failure == "" {
-		r.later, r.notes = c.prepareLater(), c.notes
+		r.delayed, r.notes = c.prepareDelayedReplay(), c.notes
 	}
 	return mistake{text: r.failure}
 }

@@ -21,7 +21,7 @@ type checker struct {
 	// log has the events that the members have applied, followed by some repeated commands; see repeat.
 	log []event
 	// numApplied is the number of events in log that precede the repeated commands.
-	past int
+	numApplied int
 	// saved has the snapshots that changesWhileSaving has taken, by the number of events that they cover.
 	saved map[int]*content
 	// members has a snapshot of the current state of each member.
@@ -37,9 +37,9 @@ type checker struct {
 	// queries are the typed queries that the test has run.
 	queries []query
 	// canSetZone is true if the checker may change time.Local.
-	alone bool
+	canSetZone bool
 	// reference is the first replay, with which the other replays are compared.
-	reference *trial
+	reference *replayRun
 	// found is the position in firstMistake of the check that found a mistake, or panics or hangs.
 	found int
 
@@ -56,7 +56,7 @@ type checker struct {
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
-	return &checker{settings: s, log: log, past: len(log), saved: map[int]*content{}}
+	return &checker{settings: s, log: log, numApplied: len(log), saved: map[int]*content{}}
 }
 
 // saved is the snapshot of a member that has applied everything.
@@ -66,7 +66,7 @@ type saved struct {
 }
 
 // replayRun is a new state machine to which the checker applies the log, with everything that it has returned.
-type trial struct {
+type replayRun struct {
 	machine fsm.StateMachine
 	// begun is the machine's state before it applied anything.
 	begun string
@@ -81,7 +81,7 @@ type trial struct {
 }
 
 // recordResult stores the result of event i in t.
-func (c *checker) returns(t *trial, i int, value any) {
+func (c *checker) recordResult(t *replayRun, i int, value any) {
 	t.results[i], t.values[i] = resultText(t.machine, c.log[i].Data, value), value
 }
 
@@ -114,7 +114,7 @@ func (c *checker) guard(check func() string) string {
 		select {
 		case mistake := <-found:
 			return mistake
-		case <-time.After(patience):
+		case <-time.After(waitLimit):
 		}
 		if c.calls.Load() == calls {
 			c.found = hangs
@@ -135,22 +135,22 @@ func (c *checker) event(i int) string {
 	switch {
 	case e.Kind == raft.EntryConfiguration:
 		return fmt.Sprintf("entry %d (a configuration)", e.Index)
-	case i >= c.past:
+	case i >= c.numApplied:
 		return fmt.Sprintf("entry %d (%s, once more)", e.Index, command)
 	}
 	return fmt.Sprintf("entry %d (%s)", e.Index, command)
 }
 
-func (c *checker) begin() *trial {
+func (c *checker) begin() *replayRun {
 	m := c.machine()
 	c.machines = append(c.machines, m)
 	c.first.CompareAndSwap(nil, &m)
-	return &trial{machine: m, begun: c.stateOf(m),
+	return &replayRun{machine: m, begun: c.stateOf(m),
 		results: make([]string, len(c.log)), values: make([]any, len(c.log))}
 }
 
 // replay applies the whole log to a new state machine. An [fsm.BatchApplier] gets batches of up to size commands.
-func (c *checker) replay(size int) *trial {
+func (c *checker) replay(size int) *replayRun {
 	t := c.begin()
 	c.apply(t, 0, len(c.log), size)
 	t.state = c.stateOf(t.machine)
@@ -164,7 +164,7 @@ func (c *checker) close() {
 }
 
 // apply applies c.log[from:to] to t. An [fsm.BatchApplier] gets batches of up to size commands.
-func (c *checker) apply(t *trial, from, to, size int) {
+func (c *checker) apply(t *replayRun, from, to, size int) {
 	batcher, batches := t.machine.(fsm.BatchApplier)
 	for i := from; i < to; i++ {
 		c.at.Store(int64(i))
@@ -182,12 +182,12 @@ func (c *checker) apply(t *trial, from, to, size int) {
 		default:
 			e.Data = slices.Clone(e.Data)
 			t.given = append(t.given, e.Entry)
-			c.returns(t, i, t.machine.Apply(e.Entry))
+			c.recordResult(t, i, t.machine.Apply(e.Entry))
 		}
 	}
 }
 
-func (c *checker) applyBatch(t *trial, batcher fsm.BatchApplier, from, to int) {
+func (c *checker) applyBatch(t *replayRun, batcher fsm.BatchApplier, from, to int) {
 	var entries []raft.Entry
 	for _, e := range c.log[from:to] {
 		entries = append(entries, e.Entry)
@@ -197,11 +197,11 @@ func (c *checker) applyBatch(t *trial, batcher fsm.BatchApplier, from, to int) {
 	var b fsm.Batch
 	b.Reset(slices.Clone(entries))
 	if err := batcher.ApplyBatch(&b); err != nil {
-		c.returns(t, from, err)
+		c.recordResult(t, from, err)
 		return
 	}
 	for i := range entries {
-		c.returns(t, from+i, b.Result(i))
+		c.recordResult(t, from+i, b.Result(i))
 	}
 }
 
@@ -224,7 +224,7 @@ func (c *checker) stateOf(m fsm.StateMachine) string {
 }
 
 // resume restores the snapshot s, which includes the first covered events, and applies the rest of the log.
-func (c *checker) resume(t *trial, covered int, s *content) error {
+func (c *checker) resume(t *replayRun, covered int, s *content) error {
 	if err := c.restore(t.machine, covered, s); err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
 
 // differ describes the first difference between two replays, in the results from event from on or in the final state.
 // It returns "" if there is none.
-func (c *checker) differ(a, b *trial, from int) string {
+func (c *checker) differ(a, b *replayRun, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {
 			d := fmt.Sprintf("%s returns %s or %s", c.event(i), brief(a.results[i]), brief(b.results[i]))
@@ -266,7 +266,7 @@ func (c *checker) differ(a, b *trial, from int) string {
 
 // stateDifference describes how two states differ. It names a differing field if it can, because the bytes of a typed
 // snapshot mean nothing to users, and other snapshots may be binary too.
-func stateDifference(a, b *trial) string {
+func stateDifference(a, b *replayRun) string {
 	field, bytes := fieldDifference(a.machine, b.machine), difference(a.state, b.state)
 	switch _, typed := a.machine.(typedMachine); {
 	case field == "":

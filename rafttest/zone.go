@@ -12,7 +12,7 @@ var farZone = time.FixedZone("far", -(9*60+30)*60)
 
 // canSetTimeZone reports whether a test may change time.Local. That requires that the test is not parallel, and that
 // the race detector is off, which would report any goroutine that reads the clock.
-func isAlone(t testing.TB) (yes bool) {
+func canSetTimeZone(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // Setenv panics in a parallel test
 	t.Setenv(seedVariable, os.Getenv(seedVariable))
 	return !raceDetector
@@ -20,8 +20,8 @@ func isAlone(t testing.TB) (yes bool) {
 
 // dependsOnZone replays the log as on a machine in another zone. That changes time.Local, which
 // belongs to the whole process.
-func (c *checker) dependsOnZone(first *trial) string {
-	if !c.alone {
+func (c *checker) dependsOnZone(first *replayRun) string {
+	if !c.canSetZone {
 		return ""
 	}
 	local := time.Local
