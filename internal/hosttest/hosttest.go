@@ -1,5 +1,5 @@
-// Package hosttest runs Hosts with real directories on a network in memory, for the tests of what
-// operates them.
+// Package hosttest runs Hosts with real directories on an in-memory network, for the tests of the tools that operate
+// Hosts.
 package hosttest
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Cluster is some Hosts. The state of a group is all its commands; the command "panic" does that.
+// Cluster is a set of Hosts. The state of each group is the concatenation of its commands. The command "panic" makes
+// the state machine panic.
 type Cluster struct {
 	Hosts map[raft.PeerID]*node.Host
 
@@ -77,7 +78,7 @@ func (c *Cluster) Stop(ids ...raft.PeerID) {
 	}
 }
 
-// Found starts a new group.
+// Found bootstraps a new group on the given voters.
 func (c *Cluster) Found(g raft.GroupID, voters ...raft.PeerID) {
 	c.t.Helper()
 	o := node.Options{Group: g, Bootstrap: node.BootstrapIfEmpty}

@@ -1,8 +1,8 @@
-// Package fleet runs Hosts with their admin handlers, on real directories and a network in memory,
-// and operates them through the public API alone. Use it in virtual time, see package bubble.
+// Package fleet runs Hosts with their admin handlers, on real directories and an in-memory network, and operates them
+// only through the public API. Use it in virtual time; see package bubble.
 //
-// The methods that change the fleet fail the test, so they belong to its goroutine. Operators and
-// the methods that only look may be used by any.
+// The methods that change the fleet can fail the test, so only the test's goroutine may call them. Any goroutine may
+// use the read-only methods and the result of Operator.
 package fleet
 
 import (
@@ -24,24 +24,27 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Fleet is some processes. Set its fields before the processes start that they concern.
+// Fleet is a set of simulated processes, each with one Host. Set its fields before starting the processes that they
+// affect.
 type Fleet struct {
-	Net   *transport.Network
-	Addrs map[raft.PeerID]string // where a process listens, if not at ID:1
+	Net *transport.Network
+	// Addrs overrides the addresses of processes. The default is the process's ID followed by ":1".
+	Addrs map[raft.PeerID]string
 
-	// These may be nil.
+	// The following hooks may be nil.
 	Zone       func(raft.PeerID) string
 	BeforeHost func(*node.HostOptions)
-	// BeforeReplica may change the options and the state machine. An error refuses the replica.
+	// BeforeReplica is called before a replica starts, and may change its options and its state machine. If it returns
+	// an error, the replica is not started.
 	BeforeReplica func(raft.PeerID, *node.Options, *State) error
-	// AfterDeletion is called when a process has been told to free a state machine.
+	// AfterDeletion is called after a process has dropped the state machine of a deleted replica.
 	AfterDeletion func(raft.PeerID, raft.GroupID)
 
 	t   testing.TB
 	top string
 
 	mu        sync.Mutex
-	processes map[raft.PeerID]*Process // that run
+	processes map[raft.PeerID]*Process // only the running processes
 }
 
 // Process is one run of a Host.
@@ -50,10 +53,10 @@ type Process struct {
 	fleet   *Fleet
 	link    transport.Transport
 	handler http.Handler
-	states  sync.Map // by group
+	states  sync.Map // maps each raft.GroupID to its *State
 }
 
-// New returns a fleet without processes. They are stopped when the test ends.
+// New returns a fleet without processes. Any processes that are running when the test ends are killed.
 func New(t testing.TB) *Fleet {
 	f := &Fleet{Net: transport.NewNetwork(1), Addrs: map[raft.PeerID]string{}, t: t, top: t.TempDir(),
 		processes: map[raft.PeerID]*Process{}}
@@ -71,7 +74,7 @@ func (f *Fleet) must(err error) {
 // Dir returns the directory of a process.
 func (f *Fleet) Dir(id raft.PeerID) string { return filepath.Join(f.top, string(id)) }
 
-// Peers returns processes with their present addresses.
+// Peers returns the given processes as peers, with their current addresses.
 func (f *Fleet) Peers(ids ...raft.PeerID) (peers []raft.Peer) {
 	for _, id := range ids {
 		p := raft.Peer{ID: id, Addr: f.Addrs[id]}
@@ -132,7 +135,7 @@ func (f *Fleet) Stop(ids ...raft.PeerID) {
 	}
 }
 
-// Kill ends processes without a word to the others.
+// Kill closes the processes' transports and then stops them, so that to the other processes they seem to have crashed.
 func (f *Fleet) Kill(ids ...raft.PeerID) {
 	f.t.Helper()
 	for _, id := range ids {
@@ -161,7 +164,7 @@ func (f *Fleet) Process(id raft.PeerID) *Process {
 	return f.processes[id]
 }
 
-// StartReplica is the program's admin.Replicas.Start.
+// StartReplica starts a replica with a new [State]. It is the process's admin.Replicas.Start.
 func (p *Process) StartReplica(o node.Options) (*node.Node, error) {
 	s := &State{}
 	o.StateMachine, o.Snapshot = s, node.SnapshotPolicy{Entries: 20, TrailingEntries: 1}
@@ -192,7 +195,7 @@ func (p *Process) State(g raft.GroupID) *State {
 	return s
 }
 
-// Found starts a new group on its first voters. It does not wait for a leader.
+// Found bootstraps a new group on those of its initial voters that are running. It does not wait for a leader.
 func (f *Fleet) Found(g raft.GroupID, voters ...raft.PeerID) {
 	f.t.Helper()
 	for _, id := range voters {

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Operator names some processes, or else all that run now.
+// Operator returns a placement.Cluster that talks to the given processes, or by default to all that are running now.
 func (f *Fleet) Operator(ids ...raft.PeerID) placement.Cluster {
 	if ids == nil {
 		ids = f.Running()
@@ -21,8 +21,8 @@ func (f *Fleet) Operator(ids ...raft.PeerID) placement.Cluster {
 	return c
 }
 
-// RoundTrip takes a request for http://ID/ to the admin handler of that process. Wrap it to lose,
-// delay or repeat requests.
+// RoundTrip passes a request for http://ID/ to the admin handler of that process. Wrap it to drop, delay or repeat
+// requests.
 func (f *Fleet) RoundTrip(r *http.Request) (*http.Response, error) {
 	p := f.Process(raft.PeerID(r.URL.Host))
 	if p == nil || r.Context().Err() != nil {
@@ -30,7 +30,7 @@ func (f *Fleet) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	served := r.Clone(r.Context())
 	if r.GetBody != nil {
-		served.Body, _ = r.GetBody() // it is in memory
+		served.Body, _ = r.GetBody() // can't fail: the body is in memory
 	}
 	w := httptest.NewRecorder()
 	p.handler.ServeHTTP(w, served)

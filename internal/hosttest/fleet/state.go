@@ -12,7 +12,7 @@ import (
 
 // State is a state machine that keeps all its commands.
 type State struct {
-	// Before, if set, is called before each command and each read of a snapshot, to hold them up.
+	// Before, if set, is called before each command and each read from a snapshot, so that a test can block them.
 	Before func()
 
 	mu       sync.Mutex

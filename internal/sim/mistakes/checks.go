@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants, as docs/internals/INVARIANTS.md has them.
+// These are the invariants' numbers and titles in docs/internals/INVARIANTS.md.
 const (
 	neverMix   = "I45 lives never mix"
 	keepsData  = "I46 no repair erases data"
@@ -19,14 +19,15 @@ const (
 	knowsOwn   = "I49 a member knows its own group"
 )
 
-// patience is several times what any recovery takes.
+// waitLimit is the timeout of await. It is several times as long as any recovery takes.
 const patience = 60 * election
 
-// position is a place in the log of one life.
+// position identifies a log index in the history with a given life ID.
 type position struct {
-	life      uint64
-	index     raft.Index
-	recovered bool // see world.forked
+	life  uint64
+	index raft.Index
+	// recovered is true on the machines in world.forked, whose history differs from that of the old majority.
+	recovered bool
 }
 
 func (w *world) check(ok bool, invariant, format string, args ...any) {
@@ -43,9 +44,9 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 	w.Fail(invariant, b.String())
 }
 
-// checkApplied is I45. A command follows the same one wherever it is applied, so no state is made
-// of two histories, whatever the members believe their lives to be. And members that name the same
-// life have the same command at each index. From here on the command counts as acknowledged.
+// checkApplied checks I45 when m applies a command. The command must have the same predecessor on every member, so
+// that no state mixes two histories, whatever life IDs the members have. Members with the same life ID must also have
+// the same command at each index. From here on the command counts as acknowledged.
 func (w *world) checkApplied(m *machine, command uint64) {
 	at := position{m.state.Configuration.Life, m.state.Last.Index, slices.Contains(w.forked, m)}
 	last := uint64(0)
@@ -64,7 +65,8 @@ func (w *world) checkApplied(m *machine, command uint64) {
 	w.previous[command], w.applied[at], w.acked[command] = last, command, at.life
 }
 
-// checkErased is I46: an acknowledged command leaves a directory only by the operator's own hand.
+// checkErased checks I46: a member may remove an acknowledged command from its disk only if its snapshot still has
+// that command. Disks that the operator wipes are exempt.
 func (w *world) checkErased(m *machine, removed []uint64) {
 	for _, command := range removed {
 		_, acked := w.acked[command]
@@ -73,8 +75,8 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 	}
 }
 
-// checkUnited is I49: whatever lives a group has had, what its leaders send never makes a member
-// take it for another group.
+// checkUnited checks I49: even if a group has had several life IDs, no member may reject another member of that group
+// as mismatched.
 func (w *world) checkUnited(m *machine) {
 	if w.united {
 		refused := m.member.Status().MismatchedPeers
@@ -93,7 +95,8 @@ func (w *world) awaitLeader(life uint64) *machine {
 	return w.leader(life)
 }
 
-// awaitWhole waits until every voter counts and applies new commands, and returns the members.
+// awaitWhole waits until every voter counts toward the quorum with its current incarnation, and applies new commands.
+// It returns the configuration.
 func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	var command uint64
 	w.await(goesOn, "every voter counts, and applies commands", func() bool {
@@ -110,8 +113,8 @@ func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	return conf
 }
 
-// recover checks what has become of a group that had this configuration, and repairs it as the
-// runbook says. It reports whether there is a group again.
+// recover checks the state of the group after a mistake, and repairs it as the runbook says. The parameter before is
+// the configuration before the mistake. It reports whether the group works again.
 func (w *world) recover(before *raft.Configuration) bool {
 	w.calm()
 	w.pass(3 * election)
@@ -147,20 +150,20 @@ func (w *world) recover(before *raft.Configuration) bool {
 	return true
 }
 
-// unexplained reports whether a voter has its data, and no word on why nobody leads.
+// unexplained reports whether m is a voter that has its data, but whose status gives no reason why there is no leader.
 func (m *machine) unexplained() bool {
 	s := m.member.Status()
 	return s.Configuration.Founded() && s.Role != core.Learner &&
 		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
 
-// rebuildOthers empties the members of a life that report another one, and takes away the machines
-// that are no members.
+// rebuildOthers wipes and restarts the voters whose life ID differs from the given one, and permanently stops the
+// machines that are not voters of that group.
 func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // else they never meet
+			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // otherwise it never contacts the leader
 			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
 				"a lone founder serves beside its old group")
 			m.gone = true

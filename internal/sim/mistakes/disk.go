@@ -43,7 +43,7 @@ func (d *disk) read(lo, hi raft.Index) []raft.Entry {
 	return slices.Clone(d.entries[lo-d.base.Index-1 : hi-d.base.Index])
 }
 
-// write carries out a write, and returns the commands that it has removed from the log.
+// write applies a log write to the disk, and returns the commands that it has removed from the log.
 func (d *disk) write(w *logmanager.Write) (removed []uint64) {
 	remove := func(from, to int) {
 		for _, e := range d.entries[from:to] {

@@ -10,8 +10,8 @@ import (
 
 const staysHome = "I73 a diverged state does not spread"
 
-// RunDiverged plays a group in which a member that has diverged is the only one that could bring a
-// majority up to date. Later the operator copies its state by hand.
+// RunDiverged simulates a group in which only a diverged member could bring a majority up to date. Later the operator
+// copies that member's state to others by hand. It returns how often each event occurred.
 func RunDiverged(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	w.snapshots = false
@@ -55,7 +55,7 @@ func RunDiverged(env Env) map[string]int {
 		m.tampered = false
 	}
 	w.compareUntil("all agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
-	w.makeLead(odd) // its snapshot is still the wrong one
+	w.makeLead(odd) // its snapshot still has the diverged state
 	behind[0].wipe(true)
 	w.calm()
 	w.awaitWhole(0)
@@ -87,7 +87,7 @@ func (w *world) makeLead(m *machine) {
 	})
 }
 
-// compareUntil asks for comparisons until a new one has the wanted result.
+// compareUntil requests comparisons of the members' states until ok accepts the result of a new comparison.
 func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
 	after := w.awaitLeader(0).member.Status().Last.Index
 	w.await(compared, what, func() bool {
@@ -101,7 +101,7 @@ func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
 	})
 }
 
-// checkOffered is I73: a member offers no snapshot while it is named as diverged, nor one that it
+// checkOffered checks I73: a member must not offer a snapshot while it is reported as diverged, nor a snapshot that it
 // took while it was.
 func (w *world) checkOffered(from *machine, msg *raft.Message) {
 	offer, ok := msg.Body.(*message.InstallSnapshot)

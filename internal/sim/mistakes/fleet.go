@@ -14,26 +14,34 @@ import (
 // fleet is a world without an operator: every machine has the same settings, and an autopilot.
 type fleet struct {
 	*world
-	seeds  []string // nil: they come from a name
+	// seeds are the seed addresses. They are nil if the machines find their seeds by resolving a name.
+	seeds  []string
 	expect int
-	manual bool // a founding needs an order
+	// manual is true if the group bootstraps only on an operator's order.
+	manual bool
 	policy policy.Policy
 	zones  int
 
-	witnesses bool // the first machines have one full member too few, and the others are witnesses
+	// witnesses is true if the initial machines have one full member fewer than policy.Voters, and the rest are
+	// witnesses.
+	witnesses bool
 
-	stranger *discovery.Agent // nil: there is none
-	removed  *machine         // by the operator
+	// stranger is the discovery agent of a machine of another group, or nil.
+	stranger *discovery.Agent
+	// removed is the machine that the operator has removed, and that the autopilot must not add again, or nil.
+	removed *machine
 
-	ordered bool // there has been an order
+	// ordered is true once the operator has ordered a bootstrap.
+	ordered bool
 	chosen  []discovery.Founder
 	life    uint64
-	quietAt time.Duration // from when on verdicts know of all faults, unless it is stormy
+	// quietAt is the time from which the leader's health verdicts reflect all faults. It is ignored during a storm.
+	quietAt time.Duration
 }
 
-// RunUnattended plays a group that founds and repairs itself, and returns how often each fault and
-// each kind of step occurred. With foundingOnly it ends when the founders are chosen, which is
-// cheap enough to try many races.
+// RunUnattended simulates a group that bootstraps and repairs itself, and returns how often each fault and each kind
+// of autopilot step occurred. With foundingOnly it ends once the initial voters are chosen, which is cheap enough to
+// try many races.
 func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	f := newFleet(env)
 	w := f.world
@@ -51,8 +59,8 @@ func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	return w.counts
 }
 
-// RunScattered plays a group whose only seed has no vote, and whose voters move again and again.
-// At last none is at an address that another one knows.
+// RunScattered simulates a group whose only seed is not a voter, and whose voters keep changing their addresses. In
+// the end, no voter is at an address that another voter knows.
 func RunScattered(env Env) map[string]int {
 	f := newFleet(env)
 	f.policy.Voters, f.zones = 3, 1
@@ -65,7 +73,7 @@ func RunScattered(env Env) map[string]int {
 		f.moveMany(&conf)
 	}
 	f.awaitShape()
-	f.pass(8 * election) // the seed gives up any vote
+	f.pass(8 * election) // time for the autopilot to demote the seed, if it is a voter
 	for _, m := range f.machines[:3] {
 		m.stop()
 		m.Addr = f.newAddr()
@@ -90,7 +98,7 @@ func (f *fleet) provision() *machine {
 	return m
 }
 
-// succeed provides a machine for one that is gone, and gives it the address of a seed.
+// provisionSuccessor creates a machine to replace old. The new machine takes over the address if old was a seed.
 func (f *fleet) succeed(old *machine) {
 	m := f.provision()
 	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
@@ -98,8 +106,8 @@ func (f *fleet) succeed(old *machine) {
 	}
 }
 
-// moveMany restarts any number of members at new addresses, or at each other's. Some come back
-// late. Listed seeds stay where they are.
+// moveMany restarts any number of members at new addresses, or at each other's. Some restart late. Listed seeds keep
+// their addresses.
 func (f *fleet) moveMany(conf *raft.Configuration) {
 	movers := slices.DeleteFunc(f.shuffled(conf.Members()), func(m *machine) bool {
 		return slices.Contains(f.seeds, m.Addr) || f.draw.Chance(0.2)
@@ -119,8 +127,9 @@ func (f *fleet) moveMany(conf *raft.Configuration) {
 	f.pass(6 * election)
 }
 
-// removeMember has the operator remove any member. It may have returned from the dead before, and
-// may be cut off now. It stays out through a storm, until its directory is emptied.
+// removeMember has the operator remove a random member. The autopilot may have removed that member as dead and added
+// it again before, and the member may be cut off now. It must stay out through a storm, until its data directory is
+// wiped.
 func (f *fleet) removeMember(conf *raft.Configuration) {
 	m := f.shuffled(conf.Members())[0]
 	if f.draw.Chance(0.5) {
@@ -149,7 +158,8 @@ func (f *fleet) removeMember(conf *raft.Configuration) {
 	m.wipe(false)
 }
 
-// found starts five or seven machines at any time, amid partitions and restarts.
+// bootstrap starts five or seven machines at random times, amid partitions and restarts, and waits until all have
+// started their members.
 func (f *fleet) found() {
 	all := [...]int{5, 7, 7}[f.draw.Pick(3)]
 	for range all {
@@ -191,16 +201,16 @@ func (f *fleet) found() {
 	f.stranger, f.ordered = nil, false
 }
 
-// order has the operator tell any machine to bootstrap, and wait for some time. A restart of the
-// machine ends the order.
+// order has the operator order a random machine to bootstrap, if the fleet needs an order. The order ends after d, or
+// when the machine restarts.
 func (f *fleet) order(d time.Duration) {
 	if p := f.machines[f.draw.Pick(len(f.machines))].pilot; f.manual && p != nil {
 		f.ordered, p.orderedUntil = true, f.Now()+d
 	}
 }
 
-// resolve returns the seeds as a machine sees them. Answers for a name overlap, and no more than
-// that: they have the oldest machine, and those on the same side of a partition.
+// resolve returns the seeds as asker sees them. If they come from a name, different machines' answers overlap only
+// minimally: each has the oldest machine, and the machines on the asker's side of a partition.
 func (f *fleet) resolve(asker *machine) (list []string) {
 	if f.seeds != nil {
 		return f.seeds
@@ -217,8 +227,8 @@ func (f *fleet) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return m.gone })
 }
 
-// disturb strikes between the phases of a founding, above all when only the proposer knows the
-// outcome.
+// disturb may cut off the proposer, and restart all machines, between the Paxos phases of a bootstrap. In a storm it
+// always cuts off a proposer that has just learned the outcome, which no other machine knows yet.
 func (f *fleet) disturb(proposer *machine) {
 	_, chosen := proposer.pilot.agent.Settled()
 	if !f.stormy || !chosen && f.draw.Chance(0.9) {
@@ -246,7 +256,7 @@ func (f *fleet) partitions(*raft.Configuration) {
 	}
 }
 
-// fleetFault befalls a group that is in shape. None destroys a majority.
+// fleetFault is a fault that is injected into a healthy group. No such fault destroys a majority.
 type fleetFault struct {
 	name   string
 	strike func(*fleet, *raft.Configuration)
@@ -291,7 +301,7 @@ var fleetFaults = []fleetFault{
 		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
 		apart := f.draw.Chance(0.5)
 		for _, m := range wiped {
-			if m.wipe(false); apart { // then only BootstrapNever helps
+			if m.wipe(false); apart { // then only BootstrapNever prevents a second group
 				m.side, f.manual = 1, true
 			}
 			m.start()

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants, as docs/internals/INVARIANTS.md has them.
+// These are the invariants' numbers and titles in docs/internals/INVARIANTS.md.
 const (
 	oneGroup   = "I80 the seeds found one group"
 	doesNoHarm = "I81 the autopilot does no harm"
@@ -19,10 +19,11 @@ const (
 	staysOut   = "I84 an operator's removal lasts"
 )
 
-// verdictDelay is how long a leader may be wrong about a member that has gone, or has come back.
+// verdictDelay is how long a leader's health verdict may lag behind a member that has failed or recovered.
 const verdictDelay = 4 * election
 
-// checkChosen is I80, before there is a group.
+// checkChosen checks I80 during the bootstrap: all machines must choose the same initial voters, and, if an order is
+// needed, only after that order.
 func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	if len(chosen) > 0 {
 		f.Note(m.index, "knows the founders")
@@ -33,14 +34,15 @@ func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	}
 }
 
-// checkLife is I80, for each command that is applied.
+// checkLife checks I80 for each applied command: all must have the same life ID.
 func (f *fleet) checkLife(m *machine, life uint64) {
 	f.check(f.life == 0 || life == f.life, oneGroup, "m%d applies a command of life %x, another of %x",
 		m.index, life, f.life)
 	f.life = life
 }
 
-// checkStep is I81. It goes by which machines really run and reach the leader, not by the verdict.
+// checkStep checks I81 for a step that the autopilot on leader l has planned. It uses which machines are really
+// running and reachable, and not the leader's health verdict.
 func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e []message.Edit) {
 	next, err := message.ApplyEdits(conf, e)
 	f.check(err == nil, doesNoHarm, "%v: %v", s, err)
@@ -55,7 +57,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
 	}
-	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) { // a storm is all faults
+	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) { // in a storm, faults never stop
 		return
 	}
 	works := func(p raft.Peer) bool {
@@ -76,16 +78,16 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	}
 }
 
-// checkRelieved is I82 for a voter that has just gone while a learner is healthy: its vote moves
-// before it counts as dead.
+// checkRelieved checks I82 for a voter that has just failed while a learner is healthy: the voter must lose its vote
+// by the time that it counts as dead.
 func (f *fleet) checkRelieved(gone *machine) {
 	f.pass(f.policy.DeadAfter)
 	conf := f.awaitLeader(0).member.Status().Configuration
 	f.check(!conf.IsVoter(gone.ID), takesShape, "m%d is gone, and still has its vote", gone.index)
 }
 
-// awaitShape ends the faults, and is I82. So it also shows that no step in a storm has cost the
-// quorum, or an acknowledged command.
+// awaitShape ends the faults, and checks I82: all machines must become healthy members, with the votes spread over the
+// zones. That also shows that no step in a storm has lost the quorum or an acknowledged command.
 func (f *fleet) awaitShape() raft.Configuration {
 	f.calm()
 	f.quietAt = f.Now() + verdictDelay

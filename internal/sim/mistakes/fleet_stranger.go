@@ -17,8 +17,8 @@ var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
 const strangerOrigin = 1
 
-// reuseAddress brings the leader of another deployment, which takes a machine for one of its seeds.
-// The two have the same name for their seeds, or different lists.
+// reuseAddress adds the leader of another deployment, which has the address of one of our machines among its seeds.
+// Both deployments resolve the same name for their seeds, or they have different lists of seeds.
 func (f *fleet) reuseAddress() {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	if f.seeds != nil {
@@ -28,8 +28,8 @@ func (f *fleet) reuseAddress() {
 	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
 }
 
-// tryBackup starts a member that was imported from a backup, with the settings of all others. It
-// has elected itself, and has just restarted: so it does not know that its life is committed.
+// tryBackup adds a stranger that was imported from a backup, and has the same settings as our machines. It has elected
+// itself and then restarted, so it does not know that the configuration with its life ID is committed.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
@@ -48,7 +48,7 @@ func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
 	f.greet(f.stranger, seeds)
 }
 
-// greet runs the rounds of a stranger for as long as it is there.
+// runStranger runs the stranger's discovery rounds until f.stranger changes.
 func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
 	if f.stranger != stranger {
 		return
@@ -67,7 +67,8 @@ func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
 	f.After(pause, func() { f.greet(stranger, seeds) })
 }
 
-// command has the stranger claim to lead a machine, as if its group had a member with the same id.
+// sendStrangerHeartbeat sends m a heartbeat from the stranger, as if the stranger's group had a member with the same
+// ID, and checks that m does not follow it.
 func (f *fleet) command(m *machine) {
 	if m.member == nil {
 		return
@@ -82,7 +83,7 @@ func (f *fleet) command(m *machine) {
 	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)
 }
 
-// callStranger adds the stranger's reply, if the card is for it.
+// callStranger delivers a discovery card if it is addressed to the stranger, and adds the reply to replies.
 func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card) {
 	if f.stranger != nil && c.To == strangerPeer.Addr {
 		if reply, err := f.stranger.Answer(c, true); err == nil {
@@ -91,12 +92,12 @@ func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card
 	}
 }
 
-// checkOrigin is I83, for each record that is saved.
+// checkOrigin checks I83 for each saved discovery record: no machine may adopt the origin of the stranger's group.
 func (f *fleet) checkOrigin(m *machine, origin uint32) {
 	f.check(origin != strangerOrigin, keepsApart, "m%d takes another group for its own", m.index)
 }
 
-// checkApplicants is I83, for those whom a leader would add.
+// checkApplicants checks I83: the stranger must not be among the peers that a leader would add.
 func (f *fleet) checkApplicants(list []raft.Peer) {
 	f.check(!slices.Contains(list, strangerPeer), keepsApart, "a member of another group may join")
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunUnattendedWitness is [RunUnattended] for a group that has one full machine too few for its
-// votes, and any number of witnesses. Later a spare full machine may come.
+// RunUnattendedWitness is like [RunUnattended] for a group that has one full member fewer than it wants voters, and
+// any number of witnesses. A spare full machine may be added later.
 func RunUnattendedWitness(env Env) map[string]int {
 	f := newFleet(env)
-	f.witnesses, f.snapshots = true, false // the snapshots of these machines are no marks
+	f.witnesses, f.snapshots = true, false // this world has no metadata-only snapshots for witnesses
 	f.found()
 	f.awaitShape()
 	if f.draw.Chance(0.4) {
@@ -56,7 +56,7 @@ var witnessFaults = []fleetFault{
 	}},
 }
 
-// bury takes a machine away, and provides another of its kind when it counts as dead.
+// replaceDead stops a machine permanently, waits until it counts as dead, and creates a successor of the same kind.
 func (f *fleet) bury(dead *machine) {
 	dead.gone = true
 	dead.stop()
@@ -66,7 +66,8 @@ func (f *fleet) bury(dead *machine) {
 	}
 }
 
-// checkKinds is I81 for witnesses. The core refuses a configuration with too many of them.
+// checkKinds checks I81 for steps that promote or demote a witness. It need not count the witnesses, because the core
+// rejects a configuration with too many.
 func (f *fleet) checkKinds(conf, next *raft.Configuration, s policy.Step) {
 	f.counts["adds a voter"] += len(s.AddVoter)
 	if slices.ContainsFunc(s.Promote, witnessPeer) {

@@ -11,15 +11,15 @@ import (
 
 const givesUp = "I75 a majority that was given up stops"
 
-// RunGivenUp plays an operator who recovers a group whose majority is not lost after all. That
-// starts again, at once in reach of the recovered group, or after it has served for a while.
+// RunGivenUp simulates an operator who forces a recovery with ResetPeers although the majority is not lost after all.
+// The old majority then restarts, and either reaches the recovered group at once, or first serves on its own.
 func RunGivenUp(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	all := w.shuffled(conf.Voters)
 	survivors, lost := all[:len(all)/2], all[len(all)/2:]
 	stopAll(lost)
 	w.pass(3 * election)
-	w.Excuse(checkers.OlderRecovery, true) // so the survivors run this release
+	w.Excuse(checkers.OlderRecovery, true) // that case is excused, so the survivors run this release
 	w.recoverOn(survivors)
 
 	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {
@@ -55,7 +55,7 @@ func RunGivenUp(env Env) map[string]int {
 	for _, m := range survivors {
 		w.check(!stopped(m), givesUp, "m%d of the recovered group has stopped", m.index)
 	}
-	// To add a member again must not cost its data, which checkErased sees to.
+	// Adding an excluded member again must not erase its data, which checkErased would detect.
 	kept := lost[0]
 	last := kept.member.Status().Last
 	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
@@ -67,7 +67,7 @@ func RunGivenUp(env Env) map[string]int {
 
 func leads(m *machine) bool { return m.member != nil && m.situation.Leader == m.ID }
 
-// recoverOn resets the peers on the survivor with the longest log.
+// recoverOn calls ResetPeers on the survivor with the most up-to-date log, and waits until the survivors commit.
 func (w *world) recoverOn(survivors []*machine) {
 	var voters []raft.Peer
 	chosen := survivors[0]
@@ -98,9 +98,9 @@ func (w *world) awaitCommitAmong(side []*machine) {
 	})
 }
 
-// meetOlder lets the old majority go on with an earlier release, which does not stop. The recovered
-// group has no leader for longer than any check on an unknown peer lasts, and must not follow the
-// other side.
+// meetOlder restarts the old majority with an earlier release, which does not stop when it is excluded. The recovered
+// group then stays without a leader for longer than any check of an unknown peer lasts, and still must not follow the
+// old majority.
 func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
 	for _, m := range lost {
 		m.older = true

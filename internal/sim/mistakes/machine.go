@@ -22,18 +22,25 @@ type machine struct {
 	disk  disk
 	program
 
-	never    bool // it is started with BootstrapNever
-	older    bool // it speaks revision 0
-	fragile  bool // it is cut off at the moment when it first leads
-	keepsLog bool // it compacts nothing
+	// never is true if the member is started with BootstrapNever.
+	never bool
+	// older is true if the member runs an earlier release, with protocol revision 0.
+	older bool
+	// fragile is true if the machine is to be cut off as soon as it becomes leader.
+	fragile bool
+	// keepsLog is true if the member never compacts its log.
+	keepsLog bool
 	gone     bool
 	cutUntil time.Duration
-	side     int // of a partition
+	// side is the machine's side of a network partition.
+	side int
 
-	pilot    *pilot                        // nil while it is down, or if there is an operator
-	answered map[raft.PeerID]time.Duration // when each peer last answered its heartbeat
+	// pilot is the machine's autopilot. It is nil while the machine is down, and in a world with an operator.
+	pilot *pilot
+	// answered has the time at which each peer last answered this machine's heartbeat.
+	answered map[raft.PeerID]time.Duration
 
-	member    *membertest.Member // nil while it is down
+	member    *membertest.Member // nil while the member is down
 	out       core.Output
 	situation core.Situation
 	timer     time.Duration
@@ -44,7 +51,7 @@ type machine struct {
 
 func (m *machine) life() uint64 { return m.member.Status().Configuration.Life }
 
-// start starts the member, unless it runs or is gone.
+// start starts the member, unless it is running or the machine is gone permanently.
 func (m *machine) start() {
 	switch {
 	case m.member != nil || m.pilot != nil || m.gone:
@@ -82,7 +89,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Schema: m.schema, CheckCommand: m.commandCheck(),
 		Seed: w.draw.Pcg.Uint64(), StartNonce: w.draw.Pcg.Uint64(),
-		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
+		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // small, so that catching up takes time
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
 		CacheBytes: plenty, TrailingEntries: trailing,
 	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
@@ -102,7 +109,7 @@ func (m *machine) restart() {
 	m.start()
 }
 
-// wipe stops the member, and empties its directory.
+// wipe stops the member and empties its disk. If never is true, the member will restart with BootstrapNever.
 func (m *machine) wipe(never bool) {
 	m.w.Note(m.index, "loses its disk")
 	m.stop()
@@ -125,7 +132,7 @@ func (m *machine) write() uint64 {
 	return p.ID
 }
 
-// later gives the member an input after d, unless the member has stopped by then.
+// later passes an input to the member after d, unless the member has stopped or restarted by then.
 func (m *machine) later(d time.Duration, f func(now time.Duration)) {
 	c := m.member
 	m.w.After(d, func() {
@@ -135,7 +142,8 @@ func (m *machine) later(d time.Duration, f func(now time.Duration)) {
 	})
 }
 
-// input gives the member an input, and carries out what follows.
+// input calls f, which passes an input to the member. It then handles all resulting output, and sets the member's
+// timer.
 func (m *machine) input(f func(now time.Duration)) {
 	now := m.w.Now()
 	for f(now); m.member.Take(now, &m.out); {
@@ -200,7 +208,7 @@ func (m *machine) apply(e *raft.Entry) {
 	switch s.Last = e.ID(); e.Kind {
 	case raft.EntryConfiguration:
 		before := s.Configuration
-		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // the core has decoded it
+		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // can't fail: the core has already decoded it
 		m.checkNotes(&before)
 		m.digest()
 	case raft.EntryCommand:

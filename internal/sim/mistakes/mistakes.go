@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// mistake is something that the operator does to a healthy group with that configuration. One that
-// changes the members first updates the configuration.
+// mistake is something that the operator does to a healthy group. The function commit gets the group's configuration,
+// and updates it if it changes the membership before making the mistake.
 type mistake struct {
 	name   string
 	commit func(*world, *raft.Configuration)
@@ -25,9 +25,9 @@ var mistakes = []mistake{
 	{"resets a stale member", (*world).resetNeedlessly},
 }
 
-// importSome cuts the power, makes some members from a backup, and starts all in any order.
+// importSome cuts the power, imports a backup on some of the members, and starts all members in random order.
 func (w *world) importSome(conf *raft.Configuration) {
-	if w.draw.Chance(0.7) { // else an older one, which may have been imported before
+	if w.draw.Chance(0.7) { // otherwise reuse an older backup, which may have been imported before
 		w.backup = w.awaitLeader(0).cut()
 	}
 	w.pass(election)
@@ -49,7 +49,7 @@ func (w *world) importSome(conf *raft.Configuration) {
 	}
 }
 
-// wipeSome empties any number of directories while the other members run.
+// wipeSome wipes the disks of one or more voters while the other members keep running.
 func (w *world) wipeSome(conf *raft.Configuration) {
 	never := w.draw.Chance(0.3)
 	for _, m := range w.shuffled(conf.Voters)[:w.draw.Number(1, len(conf.Voters))] {
@@ -59,7 +59,7 @@ func (w *world) wipeSome(conf *raft.Configuration) {
 	w.storm(6)
 }
 
-// foundAgain empties a majority of the first peers, and starts them while nobody can object.
+// bootstrapAgain wipes a majority of the initial peers, and starts them while all other machines are down.
 func (w *world) foundAgain(conf *raft.Configuration) {
 	if len(conf.Voters) == 1 {
 		w.replace(conf, nil, 1+w.draw.Pick(2))
@@ -92,7 +92,7 @@ func (w *world) replaceAll(conf *raft.Configuration) {
 	w.storm(6)
 }
 
-// replace adds n new machines as voters, and removes some for good.
+// replace adds n new machines as voters, and removes the old peers and stops them permanently.
 func (w *world) replace(conf *raft.Configuration, old []raft.Peer, n int) {
 	add := message.Edit{Kind: message.EditAdd}
 	for range n {
@@ -108,8 +108,8 @@ func (w *world) replace(conf *raft.Configuration, old []raft.Peer, n int) {
 	*conf = w.awaitWhole(0)
 }
 
-// moveWrongly gives voters addresses where nobody is, or each other's, maybe while one is down.
-// Whether that is refused or not, it can be taken back.
+// moveWrongly changes voters' addresses in the configuration to unused addresses, or to each other's, possibly while a
+// voter is down. Whether or not the leader rejects that change, the operator must be able to undo it.
 func (w *world) moveWrongly(conf *raft.Configuration) {
 	if len(conf.Voters) > 2 && w.draw.Chance(0.5) {
 		w.shuffled(conf.Voters)[0].stop()
@@ -151,7 +151,7 @@ func (w *world) renumber(conf *raft.Configuration) {
 	w.mustChange(message.Edit{Kind: message.EditAddr, Peers: w.peers})
 }
 
-// change asks the leader for a change, and reports whether that is known to be made.
+// change asks the leader for a membership change, and reports whether the leader confirmed it.
 func (w *world) change(edits ...message.Edit) bool {
 	l := w.awaitLeader(0)
 	l.changed = nil

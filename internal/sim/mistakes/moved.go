@@ -10,11 +10,11 @@ import (
 
 const countsOnce = "I74 a moved member counts once"
 
-// RunMoved plays an operator who moves a member to an image of its machine, and then starts the
-// original, too. The network splits so that each of the two would complete a majority.
+// RunMoved simulates an operator who moves a member to a disk image of its machine, and later also starts the
+// original. The network is partitioned so that each of the two copies would complete a majority.
 func RunMoved(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
-	w.peers = slices.Clone(conf.Voters) // so that the others look for it at its old address, too
+	w.peers = slices.Clone(conf.Voters) // so that the others also try the member's old address
 	all := w.shuffled(conf.Voters)
 	for _, m := range all {
 		m.restart()
@@ -39,7 +39,7 @@ func RunMoved(env Env) map[string]int {
 	if down {
 		w.count("a member moves while it is down")
 		w.pass(10 * election)
-		stopAll(left) // its vote is needed at once
+		stopAll(left) // so that the moved member's vote is needed at once
 		image.start()
 		w.await(goesOn, "a majority with the moved member commits", func() bool {
 			command := w.awaitLeader(0).write()
@@ -52,7 +52,7 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	w.Excuse(checkers.EarlyCopy, true) // so the original waits
+	w.Excuse(checkers.EarlyCopy, true) // that case is excused, so the original starts only later
 	w.awaitWhole(0)
 	w.pass(2 * election)
 	w.awaitWhole(0)

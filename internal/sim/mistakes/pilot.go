@@ -14,7 +14,7 @@ import (
 
 const pause = election / discovery.RoundsPerTimeout
 
-// pilot is the host of a machine's agent and policy, as package autopilot is. It lasts until the
+// pilot drives a machine's discovery agent and membership policy, as package autopilot does. It lasts until the
 // machine stops.
 type pilot struct {
 	*machine
@@ -22,7 +22,8 @@ type pilot struct {
 	agent *discovery.Agent
 	watch policy.Watch
 
-	orderedUntil time.Duration // an operator waits for the group to be founded
+	// orderedUntil is the time at which the operator's order to bootstrap ends.
+	orderedUntil time.Duration
 }
 
 func (f *fleet) boot(m *machine) {
@@ -109,7 +110,7 @@ func (p *pilot) answer(c discovery.Card) (discovery.Card, error) {
 	return p.agent.Answer(c, leads)
 }
 
-// carry takes a card over the network.
+// carry sends a discovery card over the simulated network, and calls arrive unless the card is lost.
 func (p *pilot) carry(addr string, c discovery.Card, arrive func(*pilot, discovery.Card)) {
 	p.w.travel(func() {
 		for _, to := range p.w.machines {

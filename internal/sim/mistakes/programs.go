@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants about the metadata in a configuration, as docs/internals/INVARIANTS.md has them.
+// These are the invariants about the member metadata in a configuration; see docs/internals/INVARIANTS.md.
 const (
 	described  = "I70 descriptions are true"
 	understood = "I71 no member is given what it does not understand"
@@ -27,12 +27,13 @@ type program struct {
 	schema         string
 	labels         map[string]string
 	verifyInterval time.Duration
-	tampered       bool // its state was changed behind the log
-	everTampered   bool
+	// tampered is true while the machine's state differs from the result of its log.
+	tampered     bool
+	everTampered bool
 }
 
-// RunPrograms plays an operator who upgrades and relabels members, takes upgrades back, and tampers
-// with states. It returns how often each occurred.
+// RunPrograms simulates an operator who upgrades and relabels members, rolls upgrades back, and tampers with states.
+// It returns how often each occurred.
 func RunPrograms(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs = map[uint64]uint32{}
@@ -49,7 +50,7 @@ func RunPrograms(env Env) map[string]int {
 	return w.counts
 }
 
-// deploy restarts a member with a version, and other labels or none.
+// deploy restarts a member with the given version, and with random labels or none.
 func (m *machine) deploy(version uint32) {
 	m.w.Note(m.index, "is given version", uint64(version))
 	m.version, m.labels = version, nil
@@ -59,13 +60,13 @@ func (m *machine) deploy(version uint32) {
 	m.restart()
 }
 
-// rollOut upgrades one member after the other, while clients already try the new command. The
-// first may be stopped for a while, and come back with its earlier program.
+// rollOut upgrades one member after the other, while clients already try the new command. The first member may be
+// stopped for a while, and return with its earlier version.
 func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
 	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // so that one leader hears it all
+	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // upgrade it midway, so that one leader gets all later reports
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
 	}
@@ -74,7 +75,7 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 			w.count("takes an upgrade back")
 			all[0].stop()
 			all[0].version--
-			w.pass(3 * election) // its last word has expired
+			w.pass(3 * election) // until the version that it last reported has expired
 		}
 		m.deploy(version)
 		w.storm(4)
@@ -92,7 +93,7 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	})
 }
 
-// awaitDescriptions is I70: every member learns what every other one runs now.
+// awaitDescriptions checks I70: every member must learn the current version and labels of every other member.
 func (w *world) awaitDescriptions(conf *raft.Configuration) {
 	for _, m := range w.shuffled(conf.Voters) {
 		w.await(described, "all members know the labels and versions of all", func() bool {
@@ -120,7 +121,7 @@ func (w *world) addOutdated(conf *raft.Configuration) {
 	w.awaitDescriptions(conf)
 }
 
-// tamper changes the state of a member, often the leader's, and rebuilds it once it is named.
+// tamper corrupts the state of a member, often the leader, and rebuilds that member once it is reported as diverged.
 func (w *world) tamper(conf *raft.Configuration) {
 	all, scheduled := w.withPrograms(conf), w.draw.Chance(0.5)
 	for _, m := range all {
@@ -187,14 +188,14 @@ func (w *world) versioned(p core.Proposal) core.Proposal {
 	return p
 }
 
-// checkVersion is I71 for a command: it follows a configuration with the version that it needs.
+// checkVersion checks I71 for an applied command: the configuration before it must have the version that it needs.
 func (m *machine) checkVersion(command uint64) {
 	needs, has := m.w.needs[command], m.state.Configuration.Version
 	m.w.check(needs <= has, understood, "command %d needs version %d, the group has %d", command,
 		needs, has)
 }
 
-// checkNotes is I71 and I72 for a configuration that has just replaced another in the state.
+// checkMetadata checks I71 and I72 for the configuration that m has just applied, which replaces before.
 func (m *machine) checkNotes(before *raft.Configuration) {
 	w, conf := m.w, &m.state.Configuration
 	w.check(conf.Version >= before.Version, understood, "the version falls to %d", conf.Version)
@@ -207,7 +208,8 @@ func (m *machine) checkNotes(before *raft.Configuration) {
 	}
 }
 
-// digest reports the state for a pending comparison, after a while.
+// digest computes the digest of the state if a comparison is pending, and reports it to the member after a random
+// delay.
 func (m *machine) digest() {
 	d := message.Digest{Index: m.state.Configuration.Verification.Pending}
 	if d.Index <= m.digested || m.isWitness() {

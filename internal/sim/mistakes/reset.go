@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// resetNeedlessly resets the peers, to the same voters, on a member that has missed commands, while
-// the others are merely down. Then they all start: a reset gives way only for a while.
+// resetNeedlessly calls ResetPeers, with the same voters, on a member that has missed commands, while the other
+// members are only down. The caller then starts them all again.
 func (w *world) resetNeedlessly(conf *raft.Configuration) {
 	stale := w.shuffled(conf.Voters)[0]
 	stale.stop()

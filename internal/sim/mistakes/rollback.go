@@ -7,15 +7,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// rollBack takes the group back to revision 0 and upgrades it again. Meanwhile all members but one
-// compact their logs, so the group may get another life. Then that one leads, and a voter loses its
+// rollBack downgrades the group to protocol revision 0 and upgrades it again. Meanwhile all members but one, the
+// keeper, compact their logs, so the group may get a new life ID. Then the keeper leads, and another voter loses its
 // disk.
 func (w *world) rollBack(conf *raft.Configuration) {
 	all := w.shuffled(conf.Voters)
 	others, keeper := all[:len(all)-1], all[len(all)-1]
 	w.snapshots, keeper.keepsLog = false, true
 	for at := range w.applied {
-		if at.life == 0 { // it may be of a history that the operator has given up
+		if at.life == 0 { // it may belong to a history that the operator has abandoned
 			delete(w.applied, at)
 		}
 	}
@@ -24,7 +24,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	for _, m := range others {
 		m.input(m.save)
 	}
-	w.deploy(all, false) // the keeper last, so that another one is likely to lead
+	w.deploy(all, false) // the keeper last, so that another member is likely to lead
 	w.await(goesOn, "the group gets a life again", func() bool {
 		return !slices.ContainsFunc(all, func(m *machine) bool { return m.life() == 0 })
 	})
@@ -32,7 +32,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		w.count("a log has two lives")
 	}
 
-	if w.draw.Chance(0.3) { // both lives are behind its snapshot, where a start does not look
+	if w.draw.Chance(0.3) { // hide both life IDs behind a snapshot, where a restart does not look for them
 		keeper.input(keeper.save)
 		keeper.restart()
 	}

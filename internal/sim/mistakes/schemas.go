@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Here a schema is a list of letters, one for each kind of command that a program knows. No release
-// raises the version, so only the schemas keep a command from a member that does not know it.
+// In this file a schema is a string with one letter for each kind of command that a program knows. No release raises
+// the version, so only the schemas prevent a member from getting a command that it does not know.
 
 // RunSchemas plays an operator whose releases add commands. It returns what has occurred.
 func RunSchemas(env Env) map[string]int {
@@ -39,7 +39,7 @@ func RunSchemas(env Env) map[string]int {
 	for _, m := range all[1:] {
 		m.restart()
 	}
-	w.pass(5 * election) // it counts while it is down, also for a leader that has never heard it
+	w.pass(5 * election) // all[0] must block the new command while it is down, even for a leader that never heard from it
 	w.finishRelease(&conf, "abc")
 
 	w.releaseUnused(&conf, "abcd")
@@ -59,7 +59,7 @@ func RunSchemas(env Env) map[string]int {
 	return w.counts
 }
 
-// foundMixed starts a group in which one member lacks a command that clients send from the start.
+// bootstrapMixed starts a group in which one member lacks a command that clients send from the start.
 func (w *world) foundMixed() raft.Configuration {
 	for range [...]int{3, 3, 5}[w.draw.Pick(3)] {
 		m := w.newMachine()
@@ -71,7 +71,7 @@ func (w *world) foundMixed() raft.Configuration {
 	for end := w.Now() + patience; w.leader(0) == nil && w.Now() < end; {
 		w.RunUntil(w.Now() + 100*time.Microsecond)
 	}
-	old.cutOff(heartbeat) // the others could commit before it has reported its schema
+	old.cutOff(heartbeat) // so that the others could commit before it has reported its schema
 	for end := w.Now() + patience; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
 		w.RunUntil(w.Now() + 2*time.Millisecond)
@@ -86,7 +86,7 @@ func (m *machine) release(schema string) {
 	m.restart()
 }
 
-// releaseUnused upgrades all members, and no client sends the new command.
+// releaseUnused upgrades all members to a schema whose new command no client sends yet.
 func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	for _, m := range w.shuffled(conf.Voters) {
 		m.release(schema)
@@ -95,7 +95,8 @@ func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	w.awaitSchemas(conf)
 }
 
-// tryKind lets clients send a command amid faults, once it is noted that a member does not know it.
+// tryKind waits until the configuration has every member's schema, and then lets clients send commands of the given
+// kind, which some member does not know, amid faults.
 func (w *world) tryKind(conf *raft.Configuration, kind string) {
 	w.awaitSchemas(conf)
 	w.wantedKind = kind
@@ -119,10 +120,10 @@ func (w *world) finishRelease(conf *raft.Configuration, schema string) {
 	})
 }
 
-// awaitSchemas is I70 for schemas.
+// awaitSchemas checks I70 for schemas: every member must learn the current schema of every other member.
 func (w *world) awaitSchemas(conf *raft.Configuration) {
 	w.calm()
-	w.pass(2 * election) // no report of an earlier program is still on its way
+	w.pass(2 * election) // until no report from an earlier program is still in flight
 	w.await(described, "all members know the schemas of all", func() bool {
 		return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
 			return slices.ContainsFunc(conf.Voters, func(q raft.Peer) bool {
@@ -135,7 +136,7 @@ func (w *world) awaitSchemas(conf *raft.Configuration) {
 	})
 }
 
-// drawKind makes half of the commands of the kind that is being rolled out.
+// drawKind gives a command, with a probability of one half, the kind that is being rolled out.
 func (w *world) drawKind(command uint64) {
 	if w.wantedKind != "" && w.draw.Chance(0.5) {
 		w.kinds[command] = w.wantedKind
@@ -155,7 +156,7 @@ func (m *machine) commandCheck() func([]byte, string, uint32) error {
 	}
 }
 
-// checkKind is I71 for a command that a machine applies: its program knows the command.
+// checkKind checks I71 for an applied command: the machine's program must know the command's kind.
 func (m *machine) checkKind(command uint64) {
 	kind := m.w.kinds[command]
 	m.w.check(strings.Contains(m.schema, kind), understood,

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunWitness plays the operator of [RunPrograms] in a group with a witness. It runs no program, so
-// it must hold back neither a version nor a comparison, and must count in neither.
+// RunWitness is like [RunPrograms] for a group with a witness. A witness runs no program, so it must neither delay nor
+// take part in a version upgrade or a comparison of states.
 func RunWitness(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs, w.snapshots = map[uint64]uint32{}, false
@@ -24,7 +24,7 @@ func RunWitness(env Env) map[string]int {
 		w.count("rolls out a version beside a witness")
 		w.rollOut(&conf, version)
 	}
-	w.machines[full].restart() // on a log with a version that it does not have
+	w.machines[full].restart() // its log now has a version that the witness does not have
 	if full > 2 {
 		w.tamper(&conf)
 		return w.counts
@@ -32,7 +32,7 @@ func RunWitness(env Env) map[string]int {
 	w.awaitWhole(0)
 	l := w.awaitLeader(0)
 	l.verify()
-	w.pass(2 * election) // a digest takes up to one
+	w.pass(2 * election) // a digest takes up to one election timeout
 	v := &l.state.Configuration.Verification
 	w.check(len(v.Agreed) == full, compared, "two full voters don't agree at once: %+v", *v)
 	return w.counts

@@ -16,10 +16,10 @@ import (
 const (
 	election  = time.Second
 	heartbeat = election / 4
-	episodes  = 3 // mistakes in a run
+	episodes  = 3 // the number of mistakes or faults in a run
 )
 
-// Env is the virtual time of the simulator, its trace and its way to fail.
+// Env gives a run access to the simulator's virtual time and trace, and lets it report a failure.
 type Env struct {
 	Seed     uint64
 	Now      func() time.Duration
@@ -30,30 +30,44 @@ type Env struct {
 	Excuse   func(checkers.Excuse, bool) bool
 }
 
-// world is the machines, the network between them, and what their clients were told.
+// world has the machines, the network between them, and the commands that were acknowledged to clients.
 type world struct {
 	Env
-	draw      *swarm.Stream
-	machines  []*machine
-	peers     []raft.Peer // the list in every machine's options
-	snapshots bool        // whether machines take any
-	stormy    bool        // messages are lost and late, machines crash and are cut off
-	united    bool        // all machines that run are of one group, and know it
-	mayFound  bool        // the last mistake has emptied a machine without BootstrapNever
-	forked    []*machine  // were recovered without a majority that lives on
-	backup    snapshot
-	fleet     *fleet // nil if there is an operator
+	draw     *swarm.Stream
+	machines []*machine
+	// peers is the list of initial peers in every machine's options.
+	peers []raft.Peer
+	// snapshots is true if machines take snapshots periodically.
+	snapshots bool
+	// stormy is true while messages are lost and delayed, and machines crash and are cut off.
+	stormy bool
+	// united is true once all running machines belong to one group and know that. It enables checkUnited.
+	united bool
+	// mayBootstrap is true if the last mistake has wiped a machine that restarts without BootstrapNever.
+	mayFound bool
+	// forked are the survivors of a forced recovery that excluded a majority which still exists.
+	forked []*machine
+	backup snapshot
+	// fleet is nil in a world with an operator.
+	fleet *fleet
 
-	serial   uint64
-	acked    map[uint64]uint64   // the life in which each command was acknowledged
-	previous map[uint64]uint64   // the command that was applied before each one
-	applied  map[position]uint64 // the last command up to each position
-	counts   map[string]int
+	serial uint64
+	// acked maps each acknowledged command to the life ID under which it was acknowledged.
+	acked map[uint64]uint64
+	// previous maps each command to the command that was applied before it.
+	previous map[uint64]uint64
+	// applied has the command that was applied at each position.
+	applied map[position]uint64
+	counts  map[string]int
 
-	wantedVersion uint32            // the one that is being rolled out
-	needs         map[uint64]uint32 // the version that each command needs
-	wantedKind    string            // of command, see schemas.go
-	kinds         map[uint64]string // of each command
+	// wantedVersion is the version that is being rolled out.
+	wantedVersion uint32
+	// needs maps a command to the version that it needs.
+	needs map[uint64]uint32
+	// wantedKind is the kind of command that is being rolled out; see schemas.go.
+	wantedKind string
+	// kinds maps a command to its kind.
+	kinds map[uint64]string
 }
 
 func newWorld(env Env) *world {
@@ -65,7 +79,7 @@ func newWorld(env Env) *world {
 	return w
 }
 
-// Run plays the operator of one seed, and returns how often each mistake and each outcome occurred.
+// Run simulates the operator's mistakes for one seed, and returns how often each mistake and each outcome occurred.
 func Run(env Env) map[string]int {
 	w := newWorld(env)
 	w.found()
@@ -91,7 +105,8 @@ func (w *world) count(what string) {
 	w.counts[what]++
 }
 
-// found starts the group. Some begin in revision 0 and are upgraded; some lose their first leaders.
+// bootstrap starts the group. Some groups begin in protocol revision 0 and are then upgraded, and some lose their
+// first leaders.
 func (w *world) found() {
 	older := w.draw.Chance(0.2)
 	for range [...]int{1, 3, 3, 5}[w.draw.Pick(4)] {
@@ -102,7 +117,7 @@ func (w *world) found() {
 		m.start()
 	}
 	if w.Seed%8 == 1 {
-		w.pass(10 * election) // the others found the group without a first leader that is cut off
+		w.pass(10 * election) // time for the others to bootstrap without a first leader that is cut off
 	}
 	w.storm(3)
 	w.calm()
@@ -152,7 +167,8 @@ func (w *world) shuffled(peers []raft.Peer) (list []*machine) {
 	return list
 }
 
-// leader returns the leader with the highest term in a life, or in any if that is 0; nil: none.
+// leader returns the leader with the highest term among the machines with the given life ID, or among all machines if
+// life is 0. It returns nil if there is no leader.
 func (w *world) leader(life uint64) (best *machine) {
 	for _, m := range w.running() {
 		if m.situation.Role == core.Leader && (life == 0 || m.life() == life) &&
@@ -163,7 +179,7 @@ func (w *world) leader(life uint64) (best *machine) {
 	return best
 }
 
-// reach returns the running machine at an address, if another one can reach it.
+// reach returns the running machine at addr, or nil if there is none that from can reach.
 func (w *world) reach(from *machine, addr string) *machine {
 	for _, to := range w.machines {
 		if to.Addr == addr && to.member != nil && w.connected(from, to) {
@@ -206,7 +222,8 @@ func (w *world) send(from *machine, msg *raft.Message) {
 	})
 }
 
-// pass lets time pass while clients write to any machine that runs.
+// pass advances the time by d while clients write to random running machines. In a storm it also restarts machines and
+// cuts them off.
 func (w *world) pass(d time.Duration) {
 	for end := w.Now() + d; w.Now() < end; w.RunUntil(min(end, w.Now()+heartbeat)) {
 		up := w.running()
@@ -224,13 +241,14 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-// storm lets up to so many election timeouts pass, with faults until calm is called.
+// storm turns random faults on, and runs for a random time of up to the given number of election timeouts. The faults
+// continue until calm is called.
 func (w *world) storm(timeouts time.Duration) {
 	w.stormy = true
 	w.pass(time.Duration(w.draw.Unit() * float64(timeouts*election)))
 }
 
-// calm ends the faults, and starts every machine that was not taken away.
+// calm ends the faults, and starts every machine that is not gone permanently.
 func (w *world) calm() {
 	w.stormy = false
 	for _, m := range w.machines {

@@ -22,7 +22,7 @@ func Parallel(t *testing.T) {
 	}
 }
 
-// turn is held by the bubble that has set the number of processors.
+// bubbleMu is held, under the race detector, by the bubble that has set GOMAXPROCS to 1.
 var turn sync.Mutex
 
 // Test is [synctest.Test]. Under the race detector, bubbles run one after the other, and the
@@ -46,7 +46,7 @@ func Run(t *testing.T, name string, f func(*testing.T)) {
 	})
 }
 
-// started is a time outside of every bubble.
+// started is the real time at which the program started.
 var started = time.Now()
 
 // Inside reports whether the caller runs in a bubble, whose clock starts in the year 2000.

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Patience bounds every wait. It is no measure of speed: only a test that has failed uses it up.
+// Patience is the timeout of every wait. It is generous, because only a failing test should ever reach it.
 const Patience = 90 * time.Second
 
-// Await calls try until it returns nil. It ends the test after [Patience], or as soon as the test
-// has failed for another reason.
+// Await calls try until it returns nil. It fails the test after [Patience], or as soon as the test has failed for
+// another reason.
 func Await(t testing.TB, what string, try func() error) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)

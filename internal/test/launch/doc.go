@@ -6,6 +6,6 @@
 //	n1.AwaitLog("became leader")
 //	n1.Kill()
 //
-// When a test ends, its processes are killed. If it has failed, it shows the end of their logs. A
-// test that needs a signal which the system lacks is skipped at that point.
+// When a test ends, its processes are killed. If the test has failed, the end of their logs is printed. A test that
+// needs a signal which the system lacks is skipped at that point.
 package launch

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The ports that Addr chooses from. Systems take the ports of outgoing connections from 32768 up,
-// so none of these is taken that way while its process is down.
+// Addr chooses its ports from this range. Operating systems use ports from 32768 up for outgoing connections, so no
+// outgoing connection can take a process's port while that process is down.
 const firstPort, endOfPorts = 10_000, 32_768
 
 // Addr returns a TCP address on loopback on which nothing listens. Until the test ends, no other
@@ -36,8 +36,8 @@ func Addrs(t testing.TB, n int) []string {
 	return addrs
 }
 
-// reserve uses the UDP port of the same number as a lock, which all processes see and which ends
-// with its owner.
+// reserve locks the TCP address addr until the test ends, by binding the UDP port of the same number. All processes
+// see that lock, and it is released if its owner dies.
 func reserve(t testing.TB, addr string) error {
 	lock, err := net.ListenPacket("udp", addr)
 	if err != nil {
@@ -52,8 +52,8 @@ func reserve(t testing.TB, addr string) error {
 }
 
 func checkFree(addr string) error {
-	// A child that is being started has copies of all sockets until it runs its program. A copy of
-	// this listener would keep the port busy.
+	// Between fork and exec, a child process has copies of all sockets. A copy of this listener would keep the port
+	// busy, so wait until no process is being started.
 	starting.Lock()
 	defer starting.Unlock()
 	l, err := net.Listen("tcp", addr)

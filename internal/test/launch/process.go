@@ -44,8 +44,8 @@ func Rerun(t testing.TB, env ...string) *exec.Cmd {
 	return Self(env, "-test.run=^"+pattern+"$")
 }
 
-// Start starts cmd, whose standard output and standard error go to the process's log unless cmd
-// says otherwise. Messages call the process by name.
+// Start starts cmd. Its standard output and standard error go to the process's log, unless they are set in cmd. The
+// name identifies the process in messages.
 func Start(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p := &Process{t: t, name: name, cmd: cmd, ended: make(chan struct{}),
@@ -84,7 +84,7 @@ func StartPiped(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	return p
 }
 
-// starting is held while a process is started.
+// starting is held while a process is being started, so that the child can't inherit the listener of checkFree.
 var starting sync.Mutex
 
 func (p *Process) run(started chan<- error) {
@@ -100,7 +100,7 @@ func (p *Process) run(started chan<- error) {
 	}
 }
 
-// shownLines is how much of each log a test shows when it has failed.
+// shownLines is the number of lines from the end of each log that a failed test prints.
 const shownLines = 60
 
 func (p *Process) finish() {
@@ -206,7 +206,7 @@ func (p *Process) AwaitLog(pattern string) (match []string) {
 	p.t.Helper()
 	wanted := regexp.MustCompile(pattern)
 	Await(p.t, fmt.Sprintf("%s logs %q", p.name, pattern), func() error {
-		ended := p.Ended() // before the log is read, which is then complete
+		ended := p.Ended() // check first, so that the log of an ended process is read completely
 		if match = wanted.FindStringSubmatch(p.Log()); match != nil {
 			return nil
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Test skips t unless JRAFT_LONG is set, or tests are chosen with -run. It must be the first
-// statement of a test: that is how .ci/steps.sh finds these.
+// Test skips t unless JRAFT_LONG is set, or tests are chosen with -run. It must be the first statement of a test,
+// because .ci/steps.sh finds slow tests by that line.
 func Test(t *testing.T) {
 	t.Helper()
 	if !wanted() {
@@ -18,8 +18,9 @@ func Test(t *testing.T) {
 	}
 }
 
-// Named does the same for those that can't call [Test], because users read them: examples, and
-// tests that the manual quotes. Call it in TestMain with a literal: .ci/steps.sh reads the pattern.
+// Named skips the tests that match pattern under the same conditions as [Test]. It is for examples and for tests that
+// the manual quotes, which should not show users a call of Test. Call it in TestMain with a string literal, because
+// .ci/steps.sh reads the pattern from the source.
 func Named(pattern string) {
 	flag.Parse()
 	if skip := flag.Lookup("test.skip").Value; !wanted() && skip.String() == "" {
