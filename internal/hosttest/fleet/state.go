@@ -50,20 +50,20 @@ func (s *State) Snapshot() (fsm.Saver, error) {
 // Restore implements fsm.StateMachine.
 func (s *State) Restore(r fsm.SnapshotReader) error {
 	var commands []string
-	err := json.NewDecoder(heldUp{r, s}).Decode(&commands)
+	err := json.NewDecoder(blockableReader{r, s}).Decode(&commands)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commands = commands
 	return err
 }
 
-type heldUp struct {
+type blockableReader struct {
 	io.Reader
 	by *State
 }
 
 // Read implements io.Reader.
-func (h heldUp) Read(p []byte) (int, error) {
+func (h blockableReader) Read(p []byte) (int, error) {
 	h.by.wait()
 	return h.Reader.Read(p)
 }

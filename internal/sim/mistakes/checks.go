@@ -12,15 +12,15 @@ import (
 
 // These are the invariants' numbers and titles in docs/internals/INVARIANTS.md.
 const (
-	neverMix   = "I45 lives never mix"
-	keepsData  = "I46 no repair erases data"
-	goesOn     = "I47 a majority with its data goes on"
-	namesCause = "I48 who stops names the cause"
-	knowsOwn   = "I49 a member knows its own group"
+	neverMix      = "I45 lives never mix"
+	keepsData     = "I46 no repair erases data"
+	makesProgress = "I47 a majority with its data goes on"
+	namesCause    = "I48 who stops names the cause"
+	knowsOwn      = "I49 a member knows its own group"
 )
 
 // waitLimit is the timeout of await. It is several times as long as any recovery takes.
-const patience = 60 * election
+const waitLimit = 60 * election
 
 // position identifies a log index in the history with a given life ID.
 type position struct {
@@ -85,13 +85,13 @@ func (w *world) checkUnited(m *machine) {
 }
 
 func (w *world) await(invariant, what string, ok func() bool) {
-	for end := w.Now() + patience; !ok(); w.RunUntil(w.Now() + heartbeat) {
-		w.check(w.Now() < end, invariant, "not within %v: %s", patience, what)
+	for end := w.Now() + waitLimit; !ok(); w.RunUntil(w.Now() + heartbeat) {
+		w.check(w.Now() < end, invariant, "not within %v: %s", waitLimit, what)
 	}
 }
 
 func (w *world) awaitLeader(life uint64) *machine {
-	w.await(goesOn, "the group has a leader", func() bool { return w.leader(life) != nil })
+	w.await(makesProgress, "the group has a leader", func() bool { return w.leader(life) != nil })
 	return w.leader(life)
 }
 
@@ -99,7 +99,7 @@ func (w *world) awaitLeader(life uint64) *machine {
 // It returns the configuration.
 func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	var command uint64
-	w.await(goesOn, "every voter counts, and applies commands", func() bool {
+	w.await(makesProgress, "every voter counts, and applies commands", func() bool {
 		l := w.awaitLeader(life)
 		conf = l.member.Status().Configuration
 		whole := !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
@@ -135,7 +135,7 @@ func (w *world) recover(before *raft.Configuration) bool {
 		}
 		w.count("another life begins")
 		life = w.leader(0).life()
-		w.check(life == before.Life || w.Excuse(checkers.SecondFounding, w.mayFound), neverMix,
+		w.check(life == before.Life || w.Excuse(checkers.SecondFounding, w.mayBootstrap), neverMix,
 			"empty members have founded another group, although they have BootstrapNever")
 	}
 	w.rebuildOthers(life)

@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-const staysHome = "I73 a diverged state does not spread"
+const noDivergedSnapshots = "I73 a diverged state does not spread"
 
 // RunDiverged simulates a group in which only a diverged member could bring a majority up to date. Later the operator
 // copies that member's state to others by hand. It returns how often each event occurred.
@@ -33,7 +33,7 @@ func RunDiverged(env Env) map[string]int {
 	for _, m := range behind {
 		m.start()
 	}
-	w.await(goesOn, "the odd member stands in", func() bool { return w.leader(0) == odd })
+	w.await(makesProgress, "the odd member stands in", func() bool { return w.leader(0) == odd })
 	w.pass(5 * election)
 	w.calm()
 	w.awaitWhole(0)
@@ -65,7 +65,7 @@ func RunDiverged(env Env) map[string]int {
 // newGroupOfMany returns a world with a healthy group of three or five voters.
 func newGroupOfMany(env Env) (*world, raft.Configuration) {
 	w := newWorld(env)
-	w.found()
+	w.bootstrap()
 	conf := w.awaitWhole(0)
 	if len(conf.Voters) == 1 {
 		w.replace(&conf, nil, 2)
@@ -80,7 +80,7 @@ func stopAll(machines []*machine) {
 }
 
 func (w *world) makeLead(m *machine) {
-	w.await(goesOn, "the leadership is transferred", func() bool {
+	w.await(makesProgress, "the leadership is transferred", func() bool {
 		l := w.awaitLeader(0)
 		l.input(func(now time.Duration) { l.member.Transfer(now, m.ID) })
 		return l == m
@@ -110,6 +110,6 @@ func (w *world) checkOffered(from *machine, msg *raft.Message) {
 	}
 	named := slices.Concat(from.state.Configuration.Verification.Diverged,
 		offer.Meta.Configuration.Verification.Diverged)
-	w.check(!slices.Contains(named, from.ID), staysHome, "m%d offers %s a diverged state", from.index,
+	w.check(!slices.Contains(named, from.ID), noDivergedSnapshots, "m%d offers %s a diverged state", from.index,
 		msg.To)
 }

@@ -45,7 +45,7 @@ type fleet struct {
 func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	f := newFleet(env)
 	w := f.world
-	if f.found(); foundingOnly {
+	if f.bootstrap(); foundingOnly {
 		return w.counts
 	}
 	for range episodes {
@@ -99,7 +99,7 @@ func (f *fleet) provision() *machine {
 }
 
 // provisionSuccessor creates a machine to replace old. The new machine takes over the address if old was a seed.
-func (f *fleet) succeed(old *machine) {
+func (f *fleet) provisionSuccessor(old *machine) {
 	m := f.provision()
 	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
 		m.Addr = old.Addr
@@ -139,7 +139,7 @@ func (f *fleet) removeMember(conf *raft.Configuration) {
 		f.awaitShape()
 	}
 	f.pass(2 * election)
-	f.quietAt = f.Now() + patience
+	f.quietAt = f.Now() + waitLimit
 	if m != f.leader(0) && f.draw.Chance(0.3) {
 		m.cutOff(6 * election)
 	}
@@ -160,7 +160,7 @@ func (f *fleet) removeMember(conf *raft.Configuration) {
 
 // bootstrap starts five or seven machines at random times, amid partitions and restarts, and waits until all have
 // started their members.
-func (f *fleet) found() {
+func (f *fleet) bootstrap() {
 	all := [...]int{5, 7, 7}[f.draw.Pick(3)]
 	for range all {
 		m := f.provision()
@@ -194,7 +194,7 @@ func (f *fleet) found() {
 		f.pass(f.draw.Between(6*election, 24*election))
 	}
 	f.calm()
-	f.order(patience)
+	f.order(waitLimit)
 	f.await(takesShape, "every member starts", func() bool {
 		return !slices.ContainsFunc(f.machines, unsettled)
 	})
@@ -278,7 +278,7 @@ var fleetFaults = []fleetFault{
 			m.stop()
 		}
 		f.pass(14 * election)
-		f.succeed(dead)
+		f.provisionSuccessor(dead)
 	}},
 	{"a voter is switched off while a learner waits", func(f *fleet, conf *raft.Configuration) {
 		if len(conf.Learners) == 0 {
@@ -288,7 +288,7 @@ var fleetFaults = []fleetFault{
 		old.gone = true
 		old.stop()
 		f.checkRelieved(old)
-		f.succeed(old)
+		f.provisionSuccessor(old)
 	}},
 	{"a member moves", func(f *fleet, conf *raft.Configuration) {
 		if m := f.shuffled(conf.Members())[0]; !slices.Contains(f.seeds, m.Addr) {

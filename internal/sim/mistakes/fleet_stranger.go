@@ -45,11 +45,11 @@ func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
 	}
 	f.stranger, _ = discovery.New(o, discovery.Record{})
 	_ = f.stranger.Observe(m)
-	f.greet(f.stranger, seeds)
+	f.runStranger(f.stranger, seeds)
 }
 
 // runStranger runs the stranger's discovery rounds until f.stranger changes.
-func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
+func (f *fleet) runStranger(stranger *discovery.Agent, seeds []string) {
 	if f.stranger != stranger {
 		return
 	}
@@ -60,16 +60,16 @@ func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
 			if reply, err := m.pilot.answer(card); err == nil {
 				replies[m.Addr] = reply
 			}
-			f.command(m)
+			f.sendStrangerHeartbeat(m)
 		}
 	}
 	_, _ = stranger.End(replies)
-	f.After(pause, func() { f.greet(stranger, seeds) })
+	f.After(pause, func() { f.runStranger(stranger, seeds) })
 }
 
 // sendStrangerHeartbeat sends m a heartbeat from the stranger, as if the stranger's group had a member with the same
 // ID, and checks that m does not follow it.
-func (f *fleet) command(m *machine) {
+func (f *fleet) sendStrangerHeartbeat(m *machine) {
 	if m.member == nil {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 func RunUnattendedWitness(env Env) map[string]int {
 	f := newFleet(env)
 	f.witnesses, f.snapshots = true, false // this world has no metadata-only snapshots for witnesses
-	f.found()
+	f.bootstrap()
 	f.awaitShape()
 	if f.draw.Chance(0.4) {
 		f.count("has a spare full machine")
@@ -39,11 +39,11 @@ var witnessFaults = []fleetFault{
 	{"partitions", (*fleet).partitions},
 	{"many members move", (*fleet).moveMany},
 	{"a full voter dies", func(f *fleet, conf *raft.Configuration) {
-		f.bury(f.shuffled(fullPeers(conf.Voters))[0])
+		f.replaceDead(f.shuffled(fullPeers(conf.Voters))[0])
 	}},
 	{"the witness dies", func(f *fleet, conf *raft.Configuration) {
 		if at := slices.IndexFunc(conf.Voters, witnessPeer); at >= 0 {
-			f.bury(f.machine(conf.Voters[at].ID))
+			f.replaceDead(f.machine(conf.Voters[at].ID))
 		}
 	}},
 	{"all witnesses are down for a while", func(f *fleet, conf *raft.Configuration) {
@@ -57,11 +57,11 @@ var witnessFaults = []fleetFault{
 }
 
 // replaceDead stops a machine permanently, waits until it counts as dead, and creates a successor of the same kind.
-func (f *fleet) bury(dead *machine) {
+func (f *fleet) replaceDead(dead *machine) {
 	dead.gone = true
 	dead.stop()
 	f.pass(f.policy.DeadAfter + verdictDelay)
-	if f.succeed(dead); f.draw.Chance(0.5) {
+	if f.provisionSuccessor(dead); f.draw.Chance(0.5) {
 		f.machines[len(f.machines)-1].Addr = dead.Addr
 	}
 }

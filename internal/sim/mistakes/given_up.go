@@ -79,14 +79,14 @@ func (w *world) recoverOn(survivors []*machine) {
 	w.forked = survivors
 	chosen.input(func(now time.Duration) {
 		err := chosen.member.ResetPeers(now, voters)
-		w.check(err == nil, goesOn, "m%d refuses the reset: %v", chosen.index, err)
+		w.check(err == nil, makesProgress, "m%d refuses the reset: %v", chosen.index, err)
 	})
 	w.awaitCommitAmong(survivors)
 }
 
 // awaitCommitAmong waits until one of these machines leads, and commits a command.
 func (w *world) awaitCommitAmong(side []*machine) {
-	w.await(goesOn, "a side commits", func() bool {
+	w.await(makesProgress, "a side commits", func() bool {
 		at := slices.IndexFunc(side, leads)
 		if at < 0 {
 			return false

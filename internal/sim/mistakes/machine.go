@@ -93,7 +93,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
 		CacheBytes: plenty, TrailingEntries: trailing,
 	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
-	w.check(err == nil, goesOn, "m%d does not start: %v", m.index, err)
+	w.check(err == nil, makesProgress, "m%d does not start: %v", m.index, err)
 	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
 	m.member, m.state, m.timer = c, m.disk.snapshot, -1
 	m.digested = 0
@@ -114,7 +114,7 @@ func (m *machine) wipe(never bool) {
 	m.w.Note(m.index, "loses its disk")
 	m.stop()
 	m.disk, m.never = disk{}, never
-	m.w.mayFound = m.w.mayFound || !never
+	m.w.mayBootstrap = m.w.mayBootstrap || !never
 }
 
 func (m *machine) cutOff(d time.Duration) {
@@ -209,7 +209,7 @@ func (m *machine) apply(e *raft.Entry) {
 	case raft.EntryConfiguration:
 		before := s.Configuration
 		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // can't fail: the core has already decoded it
-		m.checkNotes(&before)
+		m.checkMetadata(&before)
 		m.digest()
 	case raft.EntryCommand:
 		m.checkVersion(commandOf(e))

@@ -18,7 +18,7 @@ type mistake struct {
 var mistakes = []mistake{
 	{"imports some members", (*world).importSome},
 	{"empties some members", (*world).wipeSome},
-	{"founds again", (*world).foundAgain},
+	{"founds again", (*world).bootstrapAgain},
 	{"takes removed machines away", (*world).replaceAll},
 	{"moves to wrong addresses", (*world).moveWrongly},
 	{"changes all addresses", (*world).renumber},
@@ -60,7 +60,7 @@ func (w *world) wipeSome(conf *raft.Configuration) {
 }
 
 // bootstrapAgain wipes a majority of the initial peers, and starts them while all other machines are down.
-func (w *world) foundAgain(conf *raft.Configuration) {
+func (w *world) bootstrapAgain(conf *raft.Configuration) {
 	if len(conf.Voters) == 1 {
 		w.replace(conf, nil, 1+w.draw.Pick(2))
 	}
@@ -156,10 +156,10 @@ func (w *world) change(edits ...message.Edit) bool {
 	l := w.awaitLeader(0)
 	l.changed = nil
 	l.input(func(now time.Duration) { l.member.Change(now, 0, edits...) })
-	w.await(goesOn, "a change is answered", func() bool { return l.changed != nil })
+	w.await(makesProgress, "a change is answered", func() bool { return l.changed != nil })
 	return l.changed.Err == nil
 }
 
 func (w *world) mustChange(edits ...message.Edit) {
-	w.await(goesOn, "a sound change is made", func() bool { return w.change(edits...) })
+	w.await(makesProgress, "a sound change is made", func() bool { return w.change(edits...) })
 }

@@ -41,7 +41,7 @@ func RunMoved(env Env) map[string]int {
 		w.pass(10 * election)
 		stopAll(left) // so that the moved member's vote is needed at once
 		image.start()
-		w.await(goesOn, "a majority with the moved member commits", func() bool {
+		w.await(makesProgress, "a majority with the moved member commits", func() bool {
 			command := w.awaitLeader(0).write()
 			w.RunUntil(w.Now() + heartbeat)
 			_, acked := w.acked[command]

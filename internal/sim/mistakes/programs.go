@@ -37,7 +37,7 @@ type program struct {
 func RunPrograms(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs = map[uint64]uint32{}
-	w.found()
+	w.bootstrap()
 	conf := w.awaitWhole(0)
 	for version := uint32(1); version <= 2; version++ {
 		w.rollOut(&conf, version)
@@ -196,7 +196,7 @@ func (m *machine) checkVersion(command uint64) {
 }
 
 // checkMetadata checks I71 and I72 for the configuration that m has just applied, which replaces before.
-func (m *machine) checkNotes(before *raft.Configuration) {
+func (m *machine) checkMetadata(before *raft.Configuration) {
 	w, conf := m.w, &m.state.Configuration
 	w.check(conf.Version >= before.Version, understood, "the version falls to %d", conf.Version)
 	for _, p := range conf.Members() {

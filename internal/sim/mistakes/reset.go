@@ -19,7 +19,7 @@ func (w *world) resetNeedlessly(conf *raft.Configuration) {
 	if len(conf.Voters) > 1 {
 		stale.input(func(now time.Duration) {
 			err := stale.member.ResetPeers(now, conf.Voters)
-			w.check(err == nil, goesOn, "m%d refuses the reset: %v", stale.index, err)
+			w.check(err == nil, makesProgress, "m%d refuses the reset: %v", stale.index, err)
 		})
 	}
 	w.pass(election)

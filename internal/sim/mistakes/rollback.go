@@ -25,7 +25,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		m.input(m.save)
 	}
 	w.deploy(all, false) // the keeper last, so that another member is likely to lead
-	w.await(goesOn, "the group gets a life again", func() bool {
+	w.await(makesProgress, "the group gets a life again", func() bool {
 		return !slices.ContainsFunc(all, func(m *machine) bool { return m.life() == 0 })
 	})
 	if w.awaitWhole(0).Life != conf.Life {
@@ -36,7 +36,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		keeper.input(keeper.save)
 		keeper.restart()
 	}
-	w.await(goesOn, "the leadership is transferred", func() bool {
+	w.await(makesProgress, "the leadership is transferred", func() bool {
 		l := w.awaitLeader(0)
 		l.input(func(now time.Duration) { l.member.Transfer(now, keeper.ID) })
 		return l == keeper

@@ -18,7 +18,7 @@ import (
 func RunSchemas(env Env) map[string]int {
 	w := newWorld(env)
 	w.kinds = map[uint64]string{}
-	conf := w.foundMixed()
+	conf := w.bootstrapMixed()
 	w.finishRelease(&conf, "ab")
 
 	w.wantedKind = "c"
@@ -60,7 +60,7 @@ func RunSchemas(env Env) map[string]int {
 }
 
 // bootstrapMixed starts a group in which one member lacks a command that clients send from the start.
-func (w *world) foundMixed() raft.Configuration {
+func (w *world) bootstrapMixed() raft.Configuration {
 	for range [...]int{3, 3, 5}[w.draw.Pick(3)] {
 		m := w.newMachine()
 		m.schema, w.peers = "ab", append(w.peers, m.Peer)
@@ -68,11 +68,11 @@ func (w *world) foundMixed() raft.Configuration {
 	old := w.shuffled(w.peers)[0]
 	old.schema, w.wantedKind = "a", "b"
 	w.calm()
-	for end := w.Now() + patience; w.leader(0) == nil && w.Now() < end; {
+	for end := w.Now() + waitLimit; w.leader(0) == nil && w.Now() < end; {
 		w.RunUntil(w.Now() + 100*time.Microsecond)
 	}
 	old.cutOff(heartbeat) // so that the others could commit before it has reported its schema
-	for end := w.Now() + patience; len(w.acked) == 0 && w.Now() < end; {
+	for end := w.Now() + waitLimit; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
 		w.RunUntil(w.Now() + 2*time.Millisecond)
 	}

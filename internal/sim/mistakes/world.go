@@ -44,7 +44,7 @@ type world struct {
 	// united is true once all running machines belong to one group and know that. It enables checkUnited.
 	united bool
 	// mayBootstrap is true if the last mistake has wiped a machine that restarts without BootstrapNever.
-	mayFound bool
+	mayBootstrap bool
 	// forked are the survivors of a forced recovery that excluded a majority which still exists.
 	forked []*machine
 	backup snapshot
@@ -82,12 +82,12 @@ func newWorld(env Env) *world {
 // Run simulates the operator's mistakes for one seed, and returns how often each mistake and each outcome occurred.
 func Run(env Env) map[string]int {
 	w := newWorld(env)
-	w.found()
+	w.bootstrap()
 	for range episodes {
 		before := w.awaitLeader(0).member.Status().Configuration
 		m := mistakes[w.draw.Pick(len(mistakes))]
 		w.count(m.name)
-		w.mayFound = false
+		w.mayBootstrap = false
 		m.commit(w, &before)
 		if !w.recover(&before) {
 			return w.counts
@@ -107,7 +107,7 @@ func (w *world) count(what string) {
 
 // bootstrap starts the group. Some groups begin in protocol revision 0 and are then upgraded, and some lose their
 // first leaders.
-func (w *world) found() {
+func (w *world) bootstrap() {
 	older := w.draw.Chance(0.2)
 	for range [...]int{1, 3, 3, 5}[w.draw.Pick(4)] {
 		w.peers = append(w.peers, w.newMachine().Peer)
@@ -131,7 +131,7 @@ func (w *world) found() {
 			w.pass(election)
 		}
 	}
-	w.await(goesOn, "the group gets a life", func() bool {
+	w.await(makesProgress, "the group gets a life", func() bool {
 		return !slices.ContainsFunc(w.machines, func(m *machine) bool { return m.life() == 0 })
 	})
 	w.awaitWhole(0)

@@ -23,15 +23,15 @@ func Parallel(t *testing.T) {
 }
 
 // bubbleMu is held, under the race detector, by the bubble that has set GOMAXPROCS to 1.
-var turn sync.Mutex
+var bubbleMu sync.Mutex
 
 // Test is [synctest.Test]. Under the race detector, bubbles run one after the other, and the
 // process has one processor meanwhile.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if raceDetector {
-		turn.Lock()
-		defer turn.Unlock()
+		bubbleMu.Lock()
+		defer bubbleMu.Unlock()
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	synctest.Test(t, f)
