@@ -22,13 +22,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// mapSize is how much address space the database gets when it is opened. To grow it later, a
-// transaction that writes must wait for those that read, such as a snapshot being saved. So it is
-// larger than the database will ever be.
+// mapSize is the size of the database's initial memory map. To grow the map, a write transaction must wait for all
+// read transactions, such as that of a snapshot being saved. So the map is larger than the database will ever be.
 const mapSize = 1 << 30
 
-// votes is the bucket with the state. Its sequence number is the index of the last entry in it, and
-// so must not be used for anything else.
+// votes is the bucket with the state. The bucket's sequence number stores the index of the last applied entry, and so
+// must not be used for anything else.
 var votes = []byte("votes")
 
 // Tally counts votes. A command is the name that gets a vote, and its result the new count.
@@ -51,9 +50,9 @@ func Open(path string) (*Tally, error) {
 // restored returns the name of the database that Restore prepares.
 func (t *Tally) restored() string { return t.path + ".restored" }
 
-// open leaves the option NoSync off. To sync only in Applied would be faster. But after a power
-// loss, the database could then be damaged, and not only old: the disk may have written a page
-// before those that it refers to.
+// open opens the database without the option NoSync. Syncing only in Applied would be faster. But a power loss could
+// then corrupt the database, and not only lose recent writes, because the disk may write a page before the pages that
+// it refers to.
 func (t *Tally) open() error {
 	db, err := bbolt.Open(t.path, 0o600, &bbolt.Options{InitialMmapSize: mapSize})
 	if err != nil {
@@ -125,7 +124,7 @@ func (t *Tally) Applied() (index raft.Index, err error) {
 // Apply implements fsm.StateMachine. It is never called, because ApplyBatch is used instead.
 func (t *Tally) Apply(raft.Entry) any { return nil }
 
-// Snapshot begins a transaction that reads. It sees the current state, whatever is written later.
+// Snapshot begins a read transaction, which keeps seeing the current state, whatever is written later.
 func (t *Tally) Snapshot() (fsm.Saver, error) {
 	tx, err := t.db.Begin(false)
 	if err != nil {
@@ -146,9 +145,9 @@ func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 // Release ends the transaction. Until then the database keeps all pages that it can see.
 func (s saver) Release() { _ = s.tx.Rollback() }
 
-// Restore prepares another database, and replaces the old one by it with a single rename: after a
-// crash there is the old state with the old index, or the new state with the new index. It waits
-// for a snapshot that is being saved, which still needs the old database.
+// Restore writes a second database, and replaces the old one with a single rename. So after a crash there is either
+// the old state with the old index, or the new state with the new index. Restore waits for a snapshot that is being
+// saved, which still needs the old database.
 func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	if err := write(t.restored(), r); err != nil {
 		return err
@@ -185,7 +184,7 @@ func write(path string, r io.Reader) error {
 
 // syncDir makes the names in a directory durable.
 func syncDir(dir string) error {
-	if runtime.GOOS == "windows" { // which can't sync a directory
+	if runtime.GOOS == "windows" { // Windows can't sync a directory
 		return nil
 	}
 	d, err := os.Open(dir)

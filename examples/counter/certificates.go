@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/examples/counter/service"
 )
 
-// certificates are files with a certificate and its key.
+// certificates are the paths of a member's and the authority's PEM files. Each file has a certificate and its key.
 type certificates struct{ own, authority string }
 
 // makeCertificates makes a certificate for a member, and the authority that signs it, unless they
@@ -71,7 +71,7 @@ func issue(file string, signer *tls.Certificate, c *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	c.NotBefore = time.Now().Add(-time.Hour) // clocks differ
+	c.NotBefore = time.Now().Add(-time.Hour) // allow for clock skew
 	c.NotAfter = c.NotBefore.AddDate(10, 0, 0)
 	parent, signing := c, crypto.PrivateKey(private)
 	if signer != nil {
@@ -85,8 +85,8 @@ func issue(file string, signer *tls.Certificate, c *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	// Members that start at the same time must end up with the same authority. So the file appears
-	// with all its content, and the first one stays.
+	// Members that start at the same time must end up with the same authority. So write a temporary file and link it:
+	// the file appears atomically, and the first writer wins.
 	f, err := os.CreateTemp(filepath.Dir(file), "new-*.pem") // readable by its owner only
 	if err != nil {
 		return err

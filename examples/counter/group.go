@@ -16,8 +16,8 @@ import (
 // group is the HTTP addresses of members.
 type group []string
 
-// ask sends a request to one member after the other, until one answers. That is safe because a
-// change that was made already is not made again.
+// ask sends a request to one member after the other, until one answers. Retrying is safe because membership changes
+// are idempotent.
 func (g group) ask(ctx context.Context, method, path string, answer any) error {
 	var errs []error
 	for _, addr := range g {
@@ -30,7 +30,7 @@ func (g group) ask(ctx context.Context, method, path string, answer any) error {
 	return errors.Join(errs...)
 }
 
-// only returns the address of one member. Unless it is named, the group is asked for it.
+// only returns a group with just the member id. It looks the address up in named, or else asks the group.
 func (g group) only(ctx context.Context, id raft.PeerID, named map[raft.PeerID]string) (
 	group, error,
 ) {
@@ -87,8 +87,7 @@ func (g group) change(ctx context.Context, kind, member string) error {
 	return g.printMembers(ctx)
 }
 
-// printMembers prints what the leader knows about the members, or another one if there is no
-// leader.
+// printMembers prints the members as the leader sees them, or as another member does if there is no leader.
 func (g group) printMembers(ctx context.Context) error {
 	s, err := g.status(ctx)
 	if err != nil {
@@ -110,8 +109,7 @@ func (g group) printMembers(ctx context.Context) error {
 	return w.Flush()
 }
 
-// status returns what the first member knows that hears of a leader, or else the last one that
-// answers.
+// status returns the status of the first member that knows a leader, or else of the last member that answers.
 func (g group) status(ctx context.Context) (status service.Status, err error) {
 	for i := range g {
 		var s service.Status

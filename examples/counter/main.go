@@ -5,9 +5,9 @@
 // shows that: it starts three members, lets clients increment the counter, kills the leader, and
 // compares what the clients were told with what the members have.
 //
-// It embeds a member by hand: read machine.go and member.go in its folder service. This file has
-// the commands that run and use it, and package demo is only the show. For a first service of your
-// own, begin with examples/queue instead.
+// The example embeds a member by hand: read machine.go and member.go in the folder service. This file has the commands
+// that run and use the service, and package demo has only the demonstration. For a first service of your own, begin
+// with examples/queue instead.
 package main
 
 import (

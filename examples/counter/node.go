@@ -69,7 +69,8 @@ func runNode(ctx context.Context, args []string) error {
 		o.TLS = grpctransport.WithTLSFiles(c.own, c.own, c.authority)
 	}
 	if *child {
-		// Ctrl-C in a terminal reaches the demonstration and its members. It stops them itself.
+		// Ctrl-C in a terminal reaches both the demonstration and its members. Ignore it, because the demonstration
+		// stops the members itself.
 		signal.Ignore(os.Interrupt)
 		var stop context.CancelFunc
 		ctx, stop = context.WithCancel(ctx)

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	requestTime = 10 * time.Second // an election is over by then
+	requestTime = 10 * time.Second // long enough for an election
 	maxValue    = 1 << 20
 )
 
@@ -36,7 +36,7 @@ type api struct {
 	node    *node.Node
 	store   *store
 	running context.Context              // ends when the member is told to stop
-	session atomic.Pointer[node.Session] // for clients that have none
+	session atomic.Pointer[node.Session] // used for clients that have no session of their own
 }
 
 func (a *api) routes(mux *http.ServeMux) {
@@ -70,7 +70,7 @@ func status(err error) int {
 	return http.StatusBadRequest
 }
 
-// authorize lets everybody see how the group is. To change it takes the password.
+// authorize lets everybody read the group's status. Changes require the password.
 func authorize(r *http.Request) error {
 	want := os.Getenv("KV_PASSWORD")
 	got, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -84,8 +84,8 @@ func authorize(r *http.Request) error {
 	return admin.ErrPassword
 }
 
-// read returns the value of a key. With stale=5s that may be the one of five seconds ago, and no
-// other member is asked. With watch=17 it waits while the version is 17.
+// read returns the value of a key. With stale=5s, the value may be up to five seconds old, which saves asking the
+// leader. With watch=17, read waits while the key's version is 17.
 func (a *api) read(w http.ResponseWriter, r *http.Request) error {
 	stale, _ := time.ParseDuration(r.FormValue("stale")) // 0: linearizable
 	if _, err := a.node.Read(r.Context(), node.MaxStale(stale)); err != nil {
@@ -106,13 +106,13 @@ func (a *api) read(w http.ResponseWriter, r *http.Request) error {
 	if item.Version == 0 {
 		return errNoKey
 	}
-	w.Header().Set("Content-Type", "application/octet-stream") // no browser runs it
+	w.Header().Set("Content-Type", "application/octet-stream") // so that no browser interprets the value
 	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, item.Version))
 	_, err := w.Write(item.Value)
 	return err
 }
 
-// write sets, extends or deletes a key, and returns the version that this makes.
+// write sets, extends or deletes a key, and responds with the new version.
 func (a *api) write(w http.ResponseWriter, r *http.Request) error {
 	c, err := parse(w, r)
 	if err != nil {
@@ -150,9 +150,8 @@ func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
 	return c, err
 }
 
-// apply replicates a command once, however often that has to be tried. A client that wants to try
-// again by itself begins a session, and sends the key SESSION/1 with its first command, SESSION/2
-// with the next, and so on.
+// apply replicates a command exactly once, even if it must be retried. A client that wants to retry by itself opens a
+// session, and sends the idempotency key SESSION/1 with its first command, SESSION/2 with the next, and so on.
 func (a *api) apply(ctx context.Context, c command, key string) (node.Result, error) {
 	data, _ := json.Marshal(c) // never fails
 	var needs uint32
@@ -176,7 +175,7 @@ func (a *api) apply(ctx context.Context, c command, key string) (node.Result, er
 		if !errors.Is(err, raft.ErrSessionExpired) || raft.OutcomeOf(err) != raft.NotAppended {
 			return result, err
 		}
-		a.session.CompareAndSwap(session, nil) // it was not used for long
+		a.session.CompareAndSwap(session, nil) // the session has expired while it was idle
 	}
 }
 

@@ -38,8 +38,8 @@ func member(ctx context.Context, store *store, args []string) error {
 	})
 }
 
-// configure reads the flags of package service, and some more: for a group that is managed by hand,
-// and for who may bootstrap or join one.
+// configure parses the flags of package service, and adds flags for a group that is managed by hand, and for
+// controlling who may bootstrap or join a group.
 func configure(args []string) (_ *service.Config, err error) {
 	flags := flag.NewFlagSet("kv member", flag.ExitOnError)
 	c := service.Flags(flags, service.Config{
@@ -96,7 +96,8 @@ func listen(c *service.Config) (*grpctransport.Transport, error) {
 	return grpctransport.Listen(cmp.Or(c.Listen, c.Addr), options...)
 }
 
-// expire deletes what has expired. The leader does that; if two of them do, it does no harm.
+// expire proposes the deletion of expired keys once a second, while this member leads. It does no harm if two members
+// do so at once, because each deletion depends on the key's version.
 func (a *api) expire() {
 	for tick := time.Tick(time.Second); ; {
 		select {

@@ -13,27 +13,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// store is the replicated state: keys with their values. Each part has a share of the keys, so that
-// nothing that goes through all keys delays commands for long. The zero value has no keys.
+// store is the replicated state: keys with their values. The keys are spread over many parts, so that scanning or
+// copying them delays commands only for one part at a time. The zero value has no keys.
 type store struct {
 	mu    sync.Mutex // requests read while commands are applied
 	parts [1024]part
 }
 
 type part struct {
-	items   map[string]item
-	owned   bool          // false: a snapshot may read items, so copy them before a change
-	changed chan struct{} // closed at the next change; nil: nobody waits for it
+	items map[string]item
+	// owned is false while a snapshot may share items. The map must then be copied before a change.
+	owned bool
+	// changed is closed at the next change. It is nil while nobody waits for a change.
+	changed chan struct{}
 }
 
 type item struct {
 	Value   []byte
 	Version uint64    // the index of the command that has set it
-	Expires time.Time // zero: never
+	Expires time.Time // zero if the key never expires
 }
 
-// versionAppend is the version of the commands that brought Append. An older program would ignore
-// the field and set the key, so the group refuses such a command until all members know it.
+// versionAppend is the application version that added command.Append. An older program would ignore the field and
+// overwrite the key, so the group rejects such a command until all members have this version.
 const versionAppend = 1
 
 // command sets, extends or deletes a key.
@@ -41,17 +43,18 @@ type command struct {
 	Key   string
 	Value []byte // nil deletes the key
 	TTL   time.Duration
-	If    *uint64 // the version that the key must have, 0 if it must not exist; nil: any
+	// If, unless nil, is the version that the key must have. Version 0 means that the key must not exist.
+	If *uint64
 
-	Append bool `json:",omitempty"` // Value goes after what the key has
+	// Append appends Value to the key's current value.
+	Append bool `json:",omitempty"`
 }
 
 func (s *store) part(key string) *part {
 	return &s.parts[crc32.ChecksumIEEE([]byte(key))%uint32(len(s.parts))]
 }
 
-// Apply returns the version that the command has made, or 0 if the key had another one than the
-// command asks for.
+// Apply returns the key's new version, or 0 if the key did not have the version in command.If.
 func (s *store) Apply(e raft.Entry) any {
 	var c command
 	if err := json.Unmarshal(e.Data, &c); err != nil {
@@ -90,8 +93,8 @@ func (p *part) announce() {
 	}
 }
 
-// get returns what a key has, with version 0 if it does not exist. The channel is closed when that
-// may have changed.
+// get returns the item of a key, with version 0 if the key does not exist. The channel is closed when the item may
+// have changed.
 func (s *store) get(key string) (item, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +105,7 @@ func (s *store) get(key string) (item, <-chan struct{}) {
 	return p.items[key], p.changed
 }
 
-// expired returns the commands that delete what has expired, unless it is set again before.
+// expired returns a deletion for each expired key. A deletion has no effect if its key is set again first.
 func (s *store) expired(now time.Time) (deletions []command) {
 	for i := range s.parts {
 		s.mu.Lock()

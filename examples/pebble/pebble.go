@@ -22,16 +22,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// format is the version of the database's files. Members read the files of each other. So raise it
-// only when all of them run a version of the program that can read the new one.
+// format is the version of the database's files. Members read each other's files in snapshots, so raise it only when
+// all members run a program that can read the new format.
 const format = pebble.FormatWALSyncChunks
 
-// What is in the directory of a Tally.
+// These are the subdirectories of a Tally's directory.
 const (
 	current     = "db"          // the database
-	restoring   = "restoring"   // another one that Restore prepares
-	restored    = "restored"    // the same when it is complete, and about to replace the current one
-	checkpoints = "checkpoints" // what is being saved to snapshots
+	restoring   = "restoring"   // the database that Restore is writing
+	restored    = "restored"    // that database once it is complete, until it replaces the current one
+	checkpoints = "checkpoints" // checkpoints that are being saved to snapshots
 )
 
 // applied is the key of the index of the last entry in the state.
@@ -43,7 +43,7 @@ func key(name []byte) []byte { return append([]byte("votes/"), name...) }
 // Tally counts votes. A command is the name that gets a vote, and its result the new count.
 type Tally struct {
 	dir   string
-	taken int // checkpoints
+	taken int // the number of checkpoints taken, which names the next one
 
 	mu sync.RWMutex // guards db, which Restore replaces
 	db *pebble.DB
@@ -176,8 +176,8 @@ func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 
 func (s saver) Release() { _ = os.RemoveAll(string(s)) }
 
-// Restore prepares another database, and replaces the old one by it when it is complete: after a
-// crash there is the old state with the old index, or the new one with the new index.
+// Restore writes a second database, and replaces the old one when the new one is complete. So after a crash there is
+// either the old state with the old index, or the new state with the new index.
 func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	if err := t.prepare(r); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/placement"
 )
 
-// patience bounds each wait of the demo. Only a cluster that is stuck uses it up.
+// waitLimit is the timeout of each wait in the demo. Only a cluster that is stuck reaches it.
 const patience = 2 * time.Minute
 
 type demo struct {

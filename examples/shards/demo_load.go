@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// load is the clients of the demo. Each write has a key of its own, so none hides a lost one.
+// load is the clients of the demo. Each write has its own key, so that a later write can't hide a lost one.
 type load struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -20,7 +20,8 @@ type load struct {
 
 	mu           sync.Mutex
 	acknowledged []string
-	began        map[route]time.Time // of the last acknowledged write
+	// began has, for each route, the time at which its last acknowledged write was sent.
+	began map[route]time.Time
 }
 
 type route struct {

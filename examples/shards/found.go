@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// checkFirstStart refuses --bootstrap if a process has shards that were not founded from this
-// layout. A process that joins with the flag would try to found them a second time.
+// checkFirstStart rejects --bootstrap if any process has shards with other voters than this layout starts with.
+// Otherwise a process that joins with the flag would try to bootstrap those shards a second time.
 func (s *server) checkFirstStart(ctx context.Context) error {
 	founders := map[raft.GroupID][]raft.Peer{}
 	for i := range s.layout.Shards {
@@ -35,7 +35,8 @@ type listedGroup struct {
 	Voters []raft.PeerID
 }
 
-// groupsOf returns the first page of a process's groups. At the first start, it may not run yet.
+// groupsOf returns the first page of a process's groups. It returns nil if the process does not answer, which is
+// normal at the cluster's first start.
 func groupsOf(ctx context.Context, p process) []listedGroup {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()

@@ -60,10 +60,11 @@ type response struct {
 	body []byte
 }
 
-// elsewhere says that nothing was done, and that another process should be asked.
+// elsewhere is the response that means that nothing was done, and that another process should be asked.
 var elsewhere = response{http.StatusMisdirectedRequest, []byte("the shard is not here\n")}
 
-// failure tells a client whether it may retry: after 503 nothing was written, after 504 maybe.
+// failure returns an error response. Status 503 means that nothing was written, so a retry is safe. Status 504 means
+// that the write may have happened.
 func failure(err error, maybeWritten bool) response {
 	if maybeWritten {
 		return response{http.StatusGatewayTimeout, []byte(err.Error() + "\n")}
@@ -119,7 +120,7 @@ func (sh *shard) serve(ctx context.Context, method, key string, value []byte) re
 	}
 }
 
-// forward asks the process that had the shard last, and then all the others.
+// forward sends a request to the process that last served the shard, and then to the others until one serves it.
 func (s *server) forward(
 	ctx context.Context, g raft.GroupID, r *http.Request, value []byte,
 ) response {
@@ -155,7 +156,7 @@ func (s *server) ask(
 	if errors.As(err, &op) && op.Op == "dial" || err != nil && r.Method == http.MethodGet {
 		answer = elsewhere
 	} else if err != nil {
-		answer = failure(err, true) // sent twice, it could overwrite a later write
+		answer = failure(err, true) // don't retry: a duplicate could overwrite a later write
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// layout is the file that all processes share. It stands for your service discovery. It does not
-// say where a shard is: only the shard's own log does.
+// layout is the file that all processes share. It stands in for your service discovery. It does not say where a
+// shard's replicas are: only the configuration in the shard's own log does.
 type layout struct {
 	Shards    int       `json:"shards"` // never changes, because it decides where keys are
 	Processes []process `json:"processes"`
@@ -33,7 +33,7 @@ func (l layout) groupOf(key string) raft.GroupID {
 	return l.group(int(crc32.ChecksumIEEE([]byte(key)) % uint32(l.Shards)))
 }
 
-// founders returns the first voters of a shard: processes that follow each other in the file.
+// founders returns the initial voters of a shard, which are consecutive processes in the file.
 func (l layout) founders(shard int) (peers []raft.Peer) {
 	for i := range replicas {
 		p := l.Processes[(shard+i)%len(l.Processes)]

@@ -16,7 +16,7 @@ import (
 
 const maxLayoutBytes = 16 << 20
 
-// readLayout reads the file. Warnings are about what is probably a mistake, but lets a process run.
+// readLayout reads the layout file. The warnings describe likely mistakes that don't prevent a process from running.
 func readLayout(path string) (l layout, warnings []string, err error) {
 	text, err := readText(path)
 	if err != nil {
@@ -35,7 +35,7 @@ func readLayout(path string) (l layout, warnings []string, err error) {
 	return l, warnings, err
 }
 
-// readText also reads what Windows writes: a byte order mark, and UTF-16.
+// readText reads a text file. It also accepts a byte order mark and UTF-16, which Windows tools often write.
 func readText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -68,7 +68,7 @@ func unknownFields(text []byte) (warnings []string) {
 	}
 	var top object
 	var list struct{ Processes []object }
-	_, _ = json.Unmarshal(text, &top), json.Unmarshal(text, &list) // it was read as a layout
+	_, _ = json.Unmarshal(text, &top), json.Unmarshal(text, &list) // can't fail: text was already decoded as a layout
 	check("the layout", top, "shards", "processes")
 	for i, p := range list.Processes {
 		check(fmt.Sprint("process ", i+1), p, "id", "raft", "http", "zone")
@@ -76,7 +76,7 @@ func unknownFields(text []byte) (warnings []string) {
 	return warnings
 }
 
-// doubts finds what is missing in a process, or was copied from another one and not changed.
+// doubts returns warnings about fields that a process lacks, or that have the same value in two processes.
 func (l layout) doubts() (warnings []string) {
 	first := map[string]int{}
 	for i, p := range l.Processes {

@@ -26,8 +26,8 @@ type server struct {
 	layoutFile string
 
 	mu     sync.RWMutex
-	shards map[raft.GroupID]*shard // those with a replica here
-	routes map[raft.GroupID]string // for the others, the process that has answered last
+	shards map[raft.GroupID]*shard // the shards with a replica in this process
+	routes map[raft.GroupID]string // for other shards, the address that last served them
 }
 
 type shard struct {
@@ -76,7 +76,7 @@ func serve(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	// The port opens last: until then, a process that forwards a request tries another one.
+	// Open the HTTP port last. Until then, a process that forwards a request can't connect, and tries another process.
 	var web *service.Server
 	if err = s.startShards(ctx, *bootstrap); err == nil {
 		web, err = (&service.Config{Name: "shards", HTTP: s.self.HTTP, PlainHTTP: true,
@@ -94,8 +94,8 @@ func serve(ctx context.Context, args []string) (err error) {
 	return web.Serve(ctx, s.host, s.handler())
 }
 
-// startShards starts the replicas that are on disk. Only a process without any founds shards: one
-// that has moved away must not be founded again.
+// startShards starts the replicas that are on disk. Only a process without any replicas bootstraps shards, because a
+// shard that has moved away must not be bootstrapped again.
 func (s *server) startShards(ctx context.Context, bootstrap bool) error {
 	var all []node.Options
 	for g := range s.host.Stored() {
@@ -146,7 +146,8 @@ func (s *server) forgetShard(g raft.GroupID) error {
 	return nil
 }
 
-// local returns the replica here, or nil if there is none, or it is arriving or leaving.
+// local returns this process's replica of a shard. It returns nil if there is none, or if the replica is not a voter
+// because it is being added or removed.
 func (s *server) local(g raft.GroupID) *shard {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -49,8 +49,7 @@ func run() error {
 	return nil
 }
 
-// goMember is a member of this library: a transport that speaks the protocol of sofa-jraft, and the
-// rest as always.
+// goMember is a member that runs this library. Only its transport is special: it speaks the protocol of sofa-jraft.
 type goMember struct {
 	*node.Node
 	transport *sofajraft.Transport
@@ -80,16 +79,16 @@ func (m *goMember) stop() error {
 	return errors.Join(m.Stop(ctx), m.transport.Close())
 }
 
-// show is the group, and how much was added to the counter.
+// show is the state of the demonstration: the members, and the sum that was added to the counter.
 type show struct {
 	dir  string
 	java []*sofatest.Member
 	here *goMember
-	led  *sofatest.Member // the last leader in Java
+	led  *sofatest.Member // the Java member that was last seen leading
 	sum  int64
 }
 
-// client is the one client that writes.
+// client is the ID of the only client that writes.
 const client = 1
 
 func (s *show) close() {
@@ -122,7 +121,7 @@ func (s *show) startJava() error {
 	return s.write()
 }
 
-// await repeats a step until it works. Right after an election a leader refuses some.
+// await repeats a step until it succeeds, because a leader may reject requests right after an election.
 func await(what string, step func() bool) error {
 	const patience = time.Minute
 	again := time.NewTicker(100 * time.Millisecond)
@@ -135,7 +134,7 @@ func await(what string, step func() bool) error {
 	return nil
 }
 
-// leader returns the Java member that leads; nil: none does.
+// leader returns the Java member that leads, or nil.
 func (s *show) leader() *sofatest.Member {
 	for _, m := range s.java {
 		if m.Leads() {
@@ -145,8 +144,8 @@ func (s *show) leader() *sofatest.Member {
 	return nil
 }
 
-// write adds 1 to the counter, a hundred times, wherever the leader is. Each command has a number.
-// The counter takes each number once, so the client can repeat a command until it is acknowledged.
+// write adds 1 to the counter a hundred times, through the current leader. Each command has a sequence number, which
+// the counter accepts only once, so the client can repeat a command until it is acknowledged.
 func (s *show) write() error {
 	const n = 100
 	who := ""

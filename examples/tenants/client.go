@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// patience bounds each wait of the demo. Only a cluster that is stuck uses it up.
+// waitLimit is the timeout of each wait in the demo. Only a cluster that is stuck reaches it.
 const patience = 2 * time.Minute
 
 var errRefused = errors.New("the request was refused")
 
-// request sends a request to any process, and repeats it on others until it has an answer. The key
-// makes that safe. It stores the answer in result, unless that is nil.
+// request sends a request to a random process, and retries on others until it has an answer. An idempotency key makes
+// the retries safe. It decodes the answer into result, unless result is nil.
 func (m *machines) request(ctx context.Context, method, path string, result any) error {
 	key := secure.Text()
 	return retry(ctx, func(ctx context.Context) error {

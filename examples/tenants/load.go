@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// tenants stay for the whole demo. Guests are the tenants that come and go.
+// tenants exist for the whole demo. In addition, the demo keeps creating and deleting tenants, which it calls guests.
 var tenants = []string{
 	"acme", "bolt", "cask", "dune", "echo", "fern", "gale", "hive", "iris", "jade", "kelp", "loom",
 }
@@ -22,7 +22,7 @@ type load struct {
 	ending  atomic.Bool
 
 	jobs, guests atomic.Int64
-	enqueued     []uint64 // for each tenant
+	enqueued     []uint64 // the number of jobs of each tenant
 }
 
 func newLoad(ctx context.Context, m *machines) *load {

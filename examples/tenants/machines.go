@@ -20,11 +20,11 @@ const deadAfter = 3 * time.Second
 // machines are the processes of the demo.
 type machines struct {
 	dir, program string
-	addrs        [][2]string // of each process: for its peers, and for HTTP
+	addrs        [][2]string // for each process, the Raft address and the HTTP address
 	started      int
 
 	mu        sync.Mutex
-	processes []*process // that run
+	processes []*process // only the running processes
 }
 
 type process struct {

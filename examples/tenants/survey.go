@@ -32,7 +32,7 @@ func (d *demo) survey(ctx context.Context) (map[*process][]replica, error) {
 	return all, nil
 }
 
-// settle only watches. It waits until the cluster has put all replicas in place, and shows them.
+// settle waits until the cluster has placed all replicas by itself, and then prints where they are.
 func (d *demo) settle(ctx context.Context) error {
 	began := time.Now()
 	return retry(ctx, func(ctx context.Context) error {

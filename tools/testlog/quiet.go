@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// ofTesting matches the lines that package testing and the go command print. They indent all that goes through t.Log
+// ofTesting matches the lines that package testing and the go command print, including the indented output of t.Log
 // and t.Output.
 var ofTesting = regexp.MustCompile(`^(    |=== |--- |PASS$|ok  \t|\?   \t|coverage: |testing: warning: no tests to run$)`)
 

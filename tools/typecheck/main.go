@@ -1,6 +1,5 @@
-// Typecheck reports what keeps packages of the module in the current directory, or their tests,
-// from compiling on other platforms. It reads the source only, so it takes a fraction of the time
-// of a build.
+// Typecheck reports the errors that would keep packages of the module in the current directory, or their tests, from
+// compiling on other platforms. It only type-checks the source, so it takes a fraction of the time of a build.
 //
 //	typecheck -platforms 'GOOS/GOARCH...' PACKAGE...
 package main
@@ -61,7 +60,7 @@ func check(dir, platform string, patterns ...string) (mistakes []string, err err
 	if err == nil && len(loaded) == 0 {
 		err = fmt.Errorf("%s has no packages", dir)
 	}
-	for _, p := range loaded { // not their dependencies, which have errors without their bodies
+	for _, p := range loaded { // skip dependencies, which have errors because their function bodies were dropped
 		for _, e := range p.Errors {
 			mistakes = append(mistakes, e.Error())
 		}
@@ -70,7 +69,8 @@ func check(dir, platform string, patterns ...string) (mistakes []string, err err
 	return slices.Compact(mistakes), err
 }
 
-// isDependency is false for the main files that go test generates, which have no extension.
+// isDependency reports whether a source file is outside the module in dir. It is false for the main files that go test
+// generates, which have no extension.
 func isDependency(dir, file string) bool {
 	return filepath.Ext(file) == ".go" && !strings.HasPrefix(file, dir+string(filepath.Separator))
 }

@@ -28,9 +28,9 @@ func check(acks []ack, members map[string]int64) error {
 	return errors.Join(append(errs, checkOrder(acks))...)
 }
 
-// checkOrder checks the answers against each other. In the order of their totals they must count 1,
-// 2, 3 and so on: so at no time was one lost or applied twice. And that order must agree with time:
-// an increment sent after another was acknowledged comes after it. For a counter, the two together
+// checkOrder checks the acknowledgements against each other. Their totals must be exactly 1, 2, 3 and so on, which
+// shows that no increment was lost or applied twice. The order of the totals must also agree with real time: an
+// increment that was sent after another was acknowledged must have a higher total. For a counter, these two conditions
 // are linearizability.
 func checkOrder(acks []ack) error {
 	acks = slices.SortedFunc(slices.Values(acks),
@@ -40,7 +40,8 @@ func checkOrder(acks []ack) error {
 			return fmt.Errorf("increment %d was answered with the total %d", i+1, a.total)
 		}
 	}
-	earliest := acks[len(acks)-1].acked // of the increments after the one looked at
+	// earliest is the time of the first acknowledgement among the increments with higher totals than a.
+	earliest := acks[len(acks)-1].acked
 	for _, a := range slices.Backward(acks) {
 		if a.sent > earliest {
 			return fmt.Errorf("not linearizable: increment %d was sent after a later one was acknowledged",

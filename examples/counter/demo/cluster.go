@@ -20,21 +20,27 @@ import (
 
 // cluster is the members of the demo, each a process that runs "counter node".
 type cluster struct {
-	dir     string
-	flags   []string    // for every member
-	fail    func(error) // called when a process ends by itself
+	dir string
+	// flags are passed to every member.
+	flags []string
+	// fail is called when a process exits unexpectedly.
+	fail    func(error)
 	members []*process
-	created int // members so far, including those that were removed
+	// created counts the members created so far, including those that were removed.
+	created int
 }
 
 // process runs one member. A restart keeps its id, its address and its directory.
 type process struct {
 	id, addr string
 	args     []string
-	run      *child.Process // the latest; nil before the first start
-	ending   *atomic.Bool   // that run is meant to end
+	// run is the latest operating system process. It is nil before the first start.
+	run *child.Process
+	// ending is set when the demo stops that process on purpose.
+	ending *atomic.Bool
 
-	paused, cut bool // as the page has asked for
+	// paused and cut are true while the user has paused the member, or cut it off, on the web page.
+	paused, cut bool
 }
 
 func (p *process) httpAddr() string { return service.HTTPAddr(p.addr) }
@@ -68,9 +74,8 @@ func (c *cluster) add(n int) ([]*process, error) {
 	return added, nil
 }
 
-// FreeAddrs returns n addresses whose port, and that for clients, is free. The ports are below
-// those that systems give to outgoing connections: one of these could take the port of a dead
-// member.
+// FreeAddrs returns n addresses for which both the Raft port and the HTTP port are free. The ports are below the range
+// for outgoing connections, because such a connection could take the port of a member that is down.
 func FreeAddrs(n int) (addrs []string, err error) {
 	pairs, err := child.FreeAddrs(n, 20000) // the second of each is service.HTTPAddr of the first
 	for _, pair := range pairs {
@@ -116,7 +121,7 @@ func (c *cluster) connect() {
 				unreachable = append(unreachable, other.addr)
 			}
 		}
-		_, _ = fmt.Fprintln(p.run.Stdin, strings.Join(unreachable, " ")) // it may be dead
+		_, _ = fmt.Fprintln(p.run.Stdin, strings.Join(unreachable, " ")) // fails if the process is dead
 	}
 }
 
@@ -128,7 +133,7 @@ func (c *cluster) stop(members ...*process) {
 		p.ending.Store(true)
 		_ = p.run.Stdin.Close()
 		if p.paused {
-			c.kill(p) // it can't notice
+			c.kill(p) // a paused process can't see that its input was closed
 		}
 	}
 	for _, p := range started {
@@ -150,7 +155,7 @@ func (c *cluster) httpAddrs() (addrs []string) {
 	return addrs
 }
 
-// statusTimeout is short: members that don't answer are dead, and there are others to ask.
+// statusTimeout is short, because a member that does not answer quickly is probably dead, and others can be asked.
 const statusTimeout = 250 * time.Millisecond
 
 // leader returns the member that leads in the newest term, or nil.

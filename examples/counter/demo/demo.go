@@ -1,6 +1,6 @@
-// Package demo shows that the counter keeps its promises. It runs the members of a group as
-// processes, lets clients increment the counter, kills the leader, and compares what the clients
-// were told with what the members have. There is nothing in it that a service needs.
+// Package demo shows that the counter survives failures. It runs the members of a group as processes, lets clients
+// increment the counter, kills the leader, and compares the acknowledged increments with the members' states. A real
+// service needs nothing from this package.
 package demo
 
 import (
@@ -20,20 +20,28 @@ import (
 
 // Options say what the demo shows.
 type Options struct {
-	Members     int
-	Clients     int
-	Kills       int           // how often the leader is killed
-	Duration    time.Duration // of the load; 0: as long as everything needs
-	Reconfigure bool          // change the members instead
+	Members int
+	Clients int
+	// Kills is how many times the leader is killed.
+	Kills int
+	// Duration is how long the clients write. With 0, it is long enough for all steps of the demo.
+	Duration time.Duration
+	// Reconfigure changes the membership under load, instead of only killing leaders.
+	Reconfigure bool
 	TLS         bool
-	Serve       bool // keep the members running until ctx ends
-	UI          bool // serve a page that shows the group until ctx ends, with buttons for failures
-	JSON        bool // print a Summary to stdout, and everything else to stderr
-	Keep        bool // don't remove the members' data at the end
+	// Serve keeps the members running after the demo, until the context ends.
+	Serve bool
+	// UI serves a web page that shows the group and has buttons that inject failures, until the context ends.
+	UI bool
+	// JSON prints a Summary to stdout, and everything else to stderr.
+	JSON bool
+	// Keep keeps the members' data at the end.
+	Keep bool
 
-	ElectionTimeout time.Duration // 0: the library's default
-	// SnapshotEvery is the number of entries between snapshots. If it is set, a killed member comes
-	// back by a snapshot.
+	// ElectionTimeout is the members' election timeout. With 0, they use the library's default.
+	ElectionTimeout time.Duration
+	// SnapshotEvery is the number of entries between snapshots. If it is set, a killed member stays down until it
+	// needs a snapshot to catch up.
 	SnapshotEvery int
 }
 
@@ -58,7 +66,7 @@ type Summary struct {
 	Seconds   float64 `json:"seconds"`
 	Acked     int     `json:"acked"`
 	PerSecond int     `json:"acked_per_second"`
-	P50       float64 `json:"p50_ms"` // of the time that an increment took
+	P50       float64 `json:"p50_ms"` // the median latency of an increment
 	P99       float64 `json:"p99_ms"`
 	// Pauses are the longest times without an acknowledged increment, one for each killed leader or
 	// change of the membership.
@@ -95,12 +103,12 @@ func Run(interrupted context.Context, o Options) error {
 	defer func() { d.cluster.stop(slices.Clone(d.cluster.members)...) }()
 	if o.UI {
 		if err = d.watch(ctx); interrupted.Err() != nil {
-			err = nil // Ctrl-C is how it ends
+			err = nil // Ctrl-C is the normal way to end the page
 		}
 	} else {
 		err = d.run(ctx)
 		if cause := context.Cause(ctx); cause != nil {
-			err = cause // what followed from it does not matter
+			err = cause // report the cause, not the errors that followed from it
 		}
 		d.report(time.Since(start), err)
 	}
@@ -172,7 +180,7 @@ func (d *demo) run(ctx context.Context) error {
 	return d.verify(ctx)
 }
 
-// logRate prints every second how the load goes.
+// logRate prints the number of increments once a second.
 func (d *demo) logRate(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

@@ -14,7 +14,7 @@ import (
 // Links dials the other members for a member of the demo, which can cut it off from them.
 type Links struct{ cut atomic.Pointer[[]string] }
 
-// Follow reads lines until r ends. From each line on, the addresses in it can't be reached.
+// Follow reads lines until r ends. Each line replaces the list of addresses that can't be reached.
 func (l *Links) Follow(r io.Reader) {
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		cut := strings.Fields(lines.Text())

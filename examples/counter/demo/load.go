@@ -12,8 +12,10 @@ import (
 
 // ack is an acknowledged increment, as its client saw it.
 type ack struct {
-	total int64         // the counter after it, as the answer said
-	sent  time.Duration // when, since the start of the load
+	// total is the value of the counter that the response contained.
+	total int64
+	// sent and acked are the times of the request and the response, since the start of the load.
+	sent  time.Duration
 	acked time.Duration
 }
 
@@ -24,7 +26,7 @@ type load struct {
 	clients  sync.WaitGroup
 
 	mu   sync.Mutex
-	acks []ack // in the order of their time
+	acks []ack // sorted by ack.acked
 }
 
 // startLoad starts n clients. They pass an error that they can't handle to fail.
@@ -59,8 +61,8 @@ func (l *load) write(ctx context.Context, c *service.Client) error {
 	}
 }
 
-// stop ends the load. Each client waits for its last acknowledgement, so that afterwards the
-// counter must be exactly what they were told.
+// stop ends the load. Each client waits for its last acknowledgement, so that afterwards the counter must equal the
+// number of acknowledged increments.
 func (l *load) stop() {
 	close(l.stopping)
 	l.clients.Wait()

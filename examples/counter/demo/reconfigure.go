@@ -116,7 +116,7 @@ func (d *demo) shrink(ctx context.Context) error {
 	return nil
 }
 
-// change is a change of the membership, as members take it.
+// change returns the query parameters of POST /members for a membership change.
 func change(add, remove []*process) url.Values {
 	query := url.Values{}
 	for _, p := range add {

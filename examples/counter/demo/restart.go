@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// restart starts a dead member again and waits until it has caught up. With SnapshotEvery it stays
-// away until that takes a snapshot.
+// restart restarts a dead member, and waits until it has caught up. With SnapshotEvery, it first waits until the
+// others have compacted entries that the member lacks, so that the member needs a snapshot.
 func (d *demo) restart(ctx context.Context, p *process) (err error) {
 	var needed raft.Index
 	if d.SnapshotEvery > 0 {
@@ -41,8 +41,8 @@ func (d *demo) restart(ctx context.Context, p *process) (err error) {
 	return nil
 }
 
-// awaitCompaction returns an entry that was written after a member's death, once no other member
-// has it in its log. That may take long, so it fails only if a member makes no progress.
+// awaitCompaction picks an index that the leader has applied after a member's death, and returns it once all other
+// members have compacted it. That may take long, so it fails only if a member stops making progress.
 func (d *demo) awaitCompaction(ctx context.Context, dead *process) (gone raft.Index, err error) {
 	err = await(ctx, "for a leader", func() bool {
 		_, leader := d.cluster.leader(ctx)

@@ -6,14 +6,18 @@ import (
 	"time"
 )
 
-// tally checks increments while clients make them, however many there are. Each client makes one at
-// a time. See check for what is looked at when all have stopped.
+// tally checks the increments as they are acknowledged, without storing all of them. Each client must send one
+// increment at a time. The function check, in contrast, examines a complete history after the clients have stopped.
 type tally struct {
-	mu     sync.Mutex
-	last   []int64        // for each client the total that it was told last
-	next   int64          // every smaller total was told to a client, or counted in twice
-	told   map[int64]bool // totals from next on that clients were told
-	recent []ack          // those of the time recentTime, and one before
+	mu sync.Mutex
+	// last has, for each client, the total in its latest acknowledgement.
+	last []int64
+	// next is the lowest total that is not accounted for. Every lower total was acknowledged, or is counted in twice.
+	next int64
+	// told has the acknowledged totals from next on.
+	told map[int64]bool
+	// recent has the acknowledgements of the last recentTime, and one earlier acknowledgement.
+	recent []ack
 	start  time.Time
 
 	acked, lost, twice int64
@@ -38,16 +42,16 @@ func (t *tally) add(client int, a ack) {
 	t.last[client] = a.total
 	for earliest := slices.Min(t.last); ; t.next++ {
 		if !t.told[t.next] && t.next >= earliest {
-			break // this increment may be under way
+			break // the acknowledgement with this total may still arrive
 		}
 		if !t.told[t.next] {
-			t.twice++ // no client can still be told this total
+			t.twice++ // no client can get this total any more, so an extra increment was applied
 		}
 		delete(t.told, t.next)
 	}
 	t.recent = append(t.recent, a)
 	first := slices.IndexFunc(t.recent, func(r ack) bool { return r.acked > a.acked-recentTime })
-	t.recent = t.recent[max(0, first-1):] // the one before tells how long the first was waited for
+	t.recent = t.recent[max(0, first-1):] // the extra one shows the length of the pause after it
 }
 
 // read notes the counter that a member has returned. acked is how many increments were acknowledged
@@ -72,7 +76,7 @@ type loadStatus struct {
 	PerSecond int              `json:"per_second"`
 	Median    float64          `json:"median_ms"`
 	Slowest   float64          `json:"slowest_ms"`
-	Pause     float64          `json:"pause_ms"` // the longest time without any, of the last seconds
+	Pause     float64          `json:"pause_ms"` // the longest recent time without an acknowledgement
 	Totals    map[string]int64 `json:"totals"`   // the counter as each member returned it
 }
 
@@ -81,7 +85,7 @@ func (t *tally) status() loadStatus {
 	defer t.mu.Unlock()
 	now := time.Since(t.start)
 	s := loadStatus{Acked: t.acked, Lost: t.lost, Twice: t.twice, Totals: map[string]int64{}}
-	var times []time.Duration // of the last second
+	var times []time.Duration // the latencies of the last second
 	var pause time.Duration
 	last := now
 	for _, a := range slices.Backward(t.recent) {

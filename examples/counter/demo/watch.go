@@ -20,9 +20,9 @@ import (
 // watcher serves the page that shows the group. It knows all members, and can kill them.
 type watcher struct {
 	tally *tally
-	host  string // of the page
+	host  string // the page's host:port
 
-	mu      sync.Mutex // for everything below
+	mu      sync.Mutex // guards cluster
 	cluster *cluster
 }
 
@@ -53,8 +53,7 @@ func (d *demo) watch(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// increment is one client. Clients begin with different members, so that one that stands still
-// stops only some of them.
+// increment runs one client. Clients begin with different members, so that a paused member blocks only some of them.
 func (w *watcher) increment(ctx context.Context, client int, members []string) {
 	first := client % len(members)
 	c := service.NewClient(append(members[first:], members[:first]...)...)
@@ -83,7 +82,7 @@ func (w *watcher) handler() http.Handler {
 	mux.HandleFunc("POST /process", w.control)
 	protected := http.NewCrossOriginProtection().Handler(mux)
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if r.Host != w.host { // another site, whose name leads to our address
+		if r.Host != w.host { // guards against DNS rebinding
 			http.Error(out, "open http://"+w.host, http.StatusForbidden)
 			return
 		}
@@ -130,7 +129,7 @@ func (p *process) state() string {
 	return running
 }
 
-// status asks all members how they are, and for the counter.
+// status asks all members for their status and their counter, and sends the results to the page.
 func (w *watcher) status(out http.ResponseWriter, r *http.Request) {
 	processes, acked := w.processes(), w.tally.acknowledged()
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
@@ -156,7 +155,7 @@ func (w *watcher) status(out http.ResponseWriter, r *http.Request) {
 		}
 	}
 	load := w.tally.status()
-	load.Acked, load.Totals = acked, read // so no member has less than was acknowledged
+	load.Acked, load.Totals = acked, read // use the count from before the reads, which every total must include
 	out.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(out).Encode(map[string]any{
 		"reports":   slices.DeleteFunc(reports, func(m json.RawMessage) bool { return m == nil }),
@@ -186,7 +185,7 @@ func (w *watcher) send(
 		}
 		response, err := post(ctx, "http://"+p.http+"/raft"+path, form)
 		if err != nil {
-			continue // it can't hurt to send a change again: what is done already stays as it is
+			continue // a retry is safe, because changes are idempotent
 		}
 		defer response.Body.Close()
 		out.WriteHeader(response.StatusCode)
@@ -218,7 +217,7 @@ func (w *watcher) end(ids []string) {
 	}
 }
 
-// control does something to a process, as the page asks.
+// control starts, kills, pauses or cuts off a process, as the page requests.
 func (w *watcher) control(out http.ResponseWriter, r *http.Request) {
 	what, id := r.PostFormValue("do"), r.PostFormValue("id")
 	if what == "new" {

@@ -15,15 +15,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Client sends increments, one at a time. When a member fails it turns to another and sends the
-// same increment again, until it is acknowledged. It counts once, because it has the same number in
-// the same session.
+// Client sends increments, one at a time. When a member fails, the client sends the same increment to another member,
+// until it is acknowledged. The increment is applied once, because each attempt has the same session and sequence
+// number.
 type Client struct {
-	session raft.SessionID // empty: none yet
-	number  uint64         // of the last increment
-	members []string       // HTTP addresses
-	member  string         // the one that it talks to
-	http    http.Client
+	// session is empty until Add has opened a session.
+	session raft.SessionID
+	// number is the sequence number of the last increment.
+	number uint64
+	// members are the HTTP addresses of the members.
+	members []string
+	// member is the address that requests currently go to.
+	member string
+	http   http.Client
 }
 
 // NewClient returns a client that knows the HTTP addresses of some members, and begins with the
@@ -48,7 +52,7 @@ func (c *Client) Add(ctx context.Context, delta int64) (total int64, err error) 
 	err = c.post(ctx, fmt.Sprintf("/add?session=%s&number=%d&delta=%d", c.session, c.number, delta),
 		&total)
 	if err != nil {
-		c.session = "" // this number is spent
+		c.session = "" // the outcome is unknown, so continue in a new session
 	}
 	return total, err
 }

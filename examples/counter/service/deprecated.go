@@ -7,23 +7,23 @@ import (
 	"fmt"
 )
 
-// The first version of this example wrote JSON, and recognized repeated increments itself. A state
-// machine must understand for ever what its logs and snapshots may hold.
+// The first version of this example wrote JSON, and deduplicated increments itself. This file still reads that format,
+// because a state machine must always understand everything that its logs and snapshots may contain.
 
-// jsonState is a snapshot of that version. A counter that has seen one of its commands keeps
-// writing it, because a repetition may still follow in the log.
+// jsonState is a snapshot of the first version. A counter that has applied a JSON command keeps writing this state,
+// because a duplicate of the command may still follow in the log.
 type jsonState struct {
 	Total    int64                  `json:"total"`
 	Sessions map[string]jsonSession `json:"sessions"`
 }
 
 type jsonSession struct {
-	Seq uint64 `json:"seq"` // of the client's last increment
+	Seq uint64 `json:"seq"` // the sequence number of the client's last increment
 }
 
 func isJSON(b []byte) bool { return len(b) > 0 && b[0] == '{' }
 
-// decodeJSON returns what a command adds, and notes it as its client's last one.
+// decodeJSON returns the delta of a JSON command, and records its sequence number. It rejects a duplicate.
 func (c *Counter) decodeJSON(b []byte) (delta int64, err error) {
 	var command struct {
 		Client string
@@ -43,8 +43,8 @@ func (c *Counter) decodeJSON(b []byte) (delta int64, err error) {
 	return command.Delta, nil
 }
 
-// appendJSON appends the JSON state to a snapshot, if there is one. It follows the number, where
-// programs that don't know it stop reading.
+// appendJSON appends the JSON state, if there is one, to a snapshot. It comes after the total, so that programs which
+// read only the total ignore it.
 func (c *Counter) appendJSON(snapshot []byte) []byte {
 	if c.earlier == nil {
 		return snapshot

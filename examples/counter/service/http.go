@@ -38,7 +38,7 @@ func (m *member) handler() http.Handler {
 	return refuseWebPages(m.refuseIfRemoved(mux))
 }
 
-// anybody who reaches the port may do everything, in this example.
+// anybody authorizes every request: in this example, whoever reaches the port may do everything.
 func anybody(*http.Request) error { return nil }
 
 // newSession begins a session for a client, which numbers its increments in it. So the group can
@@ -76,8 +76,7 @@ func (m *member) add(w http.ResponseWriter, r *http.Request) {
 	reply(w, result.Value)
 }
 
-// membersHeader tells a client where the current members are, which may not be those it started
-// with.
+// membersHeader lists the HTTP addresses of the current members, so that a client can follow membership changes.
 const membersHeader = "Counter-Members"
 
 func (m *member) httpAddrs() (addrs []string) {
@@ -187,14 +186,14 @@ func refuseWebPages(h http.Handler) http.Handler {
 	})
 }
 
-// fromOwnPage reports whether the request comes from a page that this member has served. The host
-// must be an IP address, because any site can make a name of its own lead here.
+// fromOwnPage reports whether the request comes from a page that this member has served. The host must be an IP
+// address, because any site can point its own DNS name at this address (DNS rebinding).
 func fromOwnPage(r *http.Request) bool {
 	host, _, _ := net.SplitHostPort(r.Host)
 	return net.ParseIP(host) != nil && r.Header.Get("Origin") == "http://"+r.Host
 }
 
-// refuseIfRemoved keeps clients from waiting: a removed member does not hear of a leader again.
+// refuseIfRemoved rejects requests at once on a removed member, where they would wait in vain for a leader.
 func (m *member) refuseIfRemoved(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if m.node.Status().Removed && r.URL.Path != "/status" {

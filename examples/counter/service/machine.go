@@ -14,7 +14,7 @@ import (
 // number is atomic because HTTP handlers read it concurrently.
 type Counter struct {
 	total    atomic.Int64
-	restored atomic.Uint64 // see Status
+	restored atomic.Uint64 // the last index of the latest restored snapshot, for Status
 	earlier  *jsonState    // nil, unless the data is of the first version; see deprecated.go
 }
 

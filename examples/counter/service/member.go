@@ -16,25 +16,30 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// Cluster is the id that all members share. They refuse members of other clusters, which may have
-// their address by mistake.
+// Cluster is the ID that all members share. They reject members of other clusters, which may contact them by mistake.
 const Cluster = "counter"
 
 // Options describe one member.
 type Options struct {
-	ID    string
-	Addr  string      // host:port for the other members; clients use the port 1000 above
-	Dir   string      // of the log and the snapshots
-	Peers []raft.Peer // the first members, the same list on all of them; empty: wait to be added
-	// TLS makes members prove who they are. Without it they believe whoever reaches the port.
+	ID string
+	// Addr is the host:port for the other members. By default, clients use that port plus 1000.
+	Addr string
+	// Dir is the directory for the log and the snapshots.
+	Dir string
+	// Peers are the initial members, the same list on all of them. Without Peers, the member waits to be added.
+	Peers []raft.Peer
+	// TLS makes members authenticate each other. Without it, they trust whoever reaches the port.
 	TLS grpctransport.Option
-	// Dial connects to other members. The demonstration cuts links in it; nil means TCP.
+	// Dial connects to other members. The demonstration uses it to cut links. If it is nil, plain TCP is dialed.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	Log  *slog.Logger
 
-	HTTP            []raft.Peer   // where members serve clients, if not at [HTTPAddr]
-	ElectionTimeout time.Duration // 0: the library's default
-	SnapshotEvery   int           // entries between snapshots; 0: the library decides by their size
+	// HTTP lists the members that serve clients at another address than [HTTPAddr] returns.
+	HTTP []raft.Peer
+	// ElectionTimeout is the election timeout, or 0 for the library's default.
+	ElectionTimeout time.Duration
+	// SnapshotEvery is the number of entries between snapshots. With 0, the library decides by their size.
+	SnapshotEvery int
 }
 
 // HTTPAddr returns where a member serves clients.
@@ -86,7 +91,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		ElectionTimeout: o.ElectionTimeout,
 		Snapshot: node.SnapshotPolicy{
 			Entries:         o.SnapshotEvery,
-			TrailingEntries: (o.SnapshotEvery + 9) / 10, // stay in the log, for slow followers
+			TrailingEntries: (o.SnapshotEvery + 9) / 10, // entries kept in the log for slow followers
 		},
 	})
 	if err != nil {
@@ -125,7 +130,7 @@ const (
 	StopTimeout    = 3 * time.Second
 )
 
-const httpPorts = 1000 // from the port for members to that for clients
+const httpPorts = 1000 // the offset from a member's Raft port to its HTTP port
 
 // HTTPAddr returns where a member serves clients by default. One rule for all members saves the
 // example a list of addresses.

@@ -14,12 +14,12 @@ type Status struct {
 	Role     string      `json:"role"`
 	Term     raft.Term   `json:"term"`
 	Leader   raft.PeerID `json:"leader,omitempty"`
-	Applied  raft.Index  `json:"applied"`            // the last entry of the log that it has applied
-	Removed  bool        `json:"removed,omitempty"`  // it is no longer a member
-	Changing bool        `json:"changing,omitempty"` // it leads, and the membership is being changed
+	Applied  raft.Index  `json:"applied"`            // the index of the last applied entry
+	Removed  bool        `json:"removed,omitempty"`  // the member was removed from the group
+	Changing bool        `json:"changing,omitempty"` // the member leads, and a membership change is in progress
 	Members  []Member    `json:"members"`
-	First    raft.Index  `json:"first"`              // the oldest entry in its log
-	Restored raft.Index  `json:"restored,omitempty"` // the last entry of the snapshot it has restored
+	First    raft.Index  `json:"first"`              // the index of the oldest entry in the log
+	Restored raft.Index  `json:"restored,omitempty"` // the last index of the latest restored snapshot
 }
 
 // Member is one member, as another one sees it.
@@ -28,7 +28,7 @@ type Member struct {
 	Addr  string      `json:"addr"`            // for the other members
 	HTTP  string      `json:"http"`            // for clients
 	Vote  bool        `json:"vote"`            // false for a learner
-	Match raft.Index  `json:"match,omitempty"` // the last entry that it has on disk; known to the leader
+	Match raft.Index  `json:"match,omitempty"` // the member's last durable index, or 0 if unknown
 }
 
 func (m *member) status(w http.ResponseWriter, _ *http.Request) {

@@ -49,9 +49,9 @@ func (p *Process) Kill() {
 	<-p.Exited
 }
 
-// FreeAddrs returns n pairs of free addresses on loopback, whose second port is 1000 above the
-// first. All are among the 8000 ports from low on. Keep those below 32768, or an outgoing
-// connection could take the port of a dead process.
+// FreeAddrs returns n pairs of free loopback addresses. In each pair, the second port is 1000 above the first. All
+// ports are between low and low+8000. Keep that range below 32768, or an outgoing connection could take the port of a
+// process that is down.
 func FreeAddrs(n, low int) (pairs [][2]string, err error) {
 	for range 1000 {
 		var pair [2]string

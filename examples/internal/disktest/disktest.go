@@ -48,7 +48,7 @@ func Restore(t *testing.T, open Open) {
 	_, err = m.node.Apply(ctx, []byte("ann"))
 	must(err)
 	must(m.node.Restore(ctx, &backup))
-	_, err = m.node.Snapshot(ctx) // fails if the state has the index of the backup
+	_, err = m.node.Snapshot(ctx) // fails if Restore has kept the applied index from the backup
 	must(err)
 	m.stop()
 
@@ -90,7 +90,7 @@ func (m *member) stop() {
 	_ = m.tally.Close()
 }
 
-// kept returns a state machine that must have its state already when the member starts.
+// kept wraps t so that Restore fails, which checks that the member starts from the state on disk.
 func kept(t Tally) fsm.StateMachine { return neverRestored{t} }
 
 type neverRestored struct{ Tally }

@@ -16,12 +16,12 @@ import (
 
 const (
 	rounds  = 20
-	pending = 50 // votes at a time, so that there are batches, and entries after the last one applied
+	pending = 50 // votes in flight: enough to form batches, and to leave unapplied entries
 
 	dirVariable   = "DISKTEST_DIR"
 	roundVariable = "DISKTEST_ROUND"
 
-	// What the process prints before it opens the state, and for each vote.
+	// The child process prints these lines before it opens the state, and for each acknowledged vote.
 	opening = "opening"
 	counted = "counted"
 )
@@ -29,9 +29,9 @@ const (
 // name returns the name that gets the i-th vote of a round. No other vote is for it.
 func name(round string, i int) string { return fmt.Sprintf("%s.%d", round, i) }
 
-// Kill starts the calling test again in a process of its own, as a group of one member that gives
-// votes until it is killed at a random moment; and so on. At the end each name must have one vote:
-// none means that a command was lost, two that it was applied again after a restart.
+// Kill repeatedly runs the calling test in a child process, as a single-member group that casts votes, and kills the
+// process at a random moment. At the end each name must have exactly one vote: none means that a command was lost, and
+// two that it was applied again after a restart.
 func Kill(t *testing.T, open Open) {
 	if dir := os.Getenv(dirVariable); dir != "" {
 		t.Fatal(vote(dir, os.Getenv(roundVariable), open))
@@ -52,8 +52,8 @@ func Kill(t *testing.T, open Open) {
 	}
 }
 
-// checkVotes checks a round of which that many votes were acknowledged. The next ones were on their
-// way when the process was killed: they count up to the last one that had reached the log.
+// checkVotes checks a round in which the given number of votes was acknowledged. The following votes were in flight
+// when the process was killed, so any prefix of them may have been applied.
 func checkVotes(t *testing.T, tally Tally, round string, acknowledged int) {
 	want := 1
 	for i := range acknowledged + pending {
@@ -93,7 +93,7 @@ func untilKilled(t *testing.T, dir, round string) (acknowledged int) {
 			continue
 		}
 		if !killed && acknowledged >= after {
-			<-time.After(rand.N(5 * time.Millisecond)) // the moment is what the test varies
+			<-time.After(rand.N(5 * time.Millisecond)) // kill at a random moment
 			killed = cmd.Process.Kill() == nil
 		}
 	}
