@@ -14,7 +14,7 @@ import (
 )
 
 // waitLimit is the timeout of each wait in the demo. Only a cluster that is stuck reaches it.
-const patience = 2 * time.Minute
+const waitLimit = 2 * time.Minute
 
 type demo struct {
 	*cluster
@@ -155,7 +155,7 @@ The page is at http://%[2]s/raft/ (password for changes: %[5]s).`,
 
 // retry calls f until it succeeds.
 func retry(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	for {
 		err := f(ctx)

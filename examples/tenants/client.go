@@ -13,7 +13,7 @@ import (
 )
 
 // waitLimit is the timeout of each wait in the demo. Only a cluster that is stuck reaches it.
-const patience = 2 * time.Minute
+const waitLimit = 2 * time.Minute
 
 var errRefused = errors.New("the request was refused")
 
@@ -54,7 +54,7 @@ func send(ctx context.Context, method, url, key string, result any) error {
 
 // retry calls f until it succeeds, or is refused.
 func retry(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	for {
 		err := f(ctx)
