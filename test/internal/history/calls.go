@@ -9,21 +9,28 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// call is something that was done to a name of a [Directed] system, as its caller has seen it.
+// call is a request for a group name of a [Directed] system, with the outcome that its caller saw.
 type call struct {
-	kind         kind
-	name         raft.GroupID
-	via          raft.PeerID
-	began, ended time.Duration // no two calls share a moment; ended is never while it runs
-	clock        time.Time     // when it began; began may be nanoseconds later, to order calls
-	err          error
-	noGroup      bool // err says that there is no such group
+	kind kind
+	name raft.GroupID
+	via  raft.PeerID
+	// began and ended are unique times since the start of the history. While the call runs, ended is never.
+	began, ended time.Duration
+	// clock is the exact time at which the call began. The field began may be nanoseconds later, to keep times unique.
+	clock time.Time
+	err   error
+	// noGroup is true if err says that there is no such group.
+	noGroup bool
 
-	item  int   // that a write appends
-	items []int // the state that a write has left, or a read has found
+	// item is the item that a write appends.
+	item int
+	// items is the state after a write, or the state that a read has returned.
+	items []int
 
-	archive []byte // that a backup has returned
-	source  *call  // the backup of a restore
+	// archive is the result of a backup.
+	archive []byte
+	// source is the backup call whose archive a restore uses.
+	source *call
 }
 
 type kind string
@@ -38,7 +45,8 @@ const (
 	restoring kind = "restore"
 	// spoiling is a write that fails halfway.
 	spoiling kind = "failing write"
-	// recovery lasts while a group has lost its majority, and again while that runs after all.
+	// recovery is a pseudo call that spans a time in which a group may lose data: while it has lost its majority, and
+	// again while the old majority runs after all.
 	recovery kind = "recovery"
 )
 
@@ -61,16 +69,15 @@ func (c *call) succeeded() bool { return c.ended != never && c.err == nil }
 // refused reports whether the caller was told that the call has had no effect.
 func (c *call) refused() bool { return c.err != nil && raft.OutcomeOf(c.err) == raft.NotAppended }
 
-// hasState reports whether the call has returned a state, and isCurrent whether that must be the
-// latest one.
+// hasState reports whether the call has returned a state, which may be stale.
 func (c *call) hasState() bool  { return c.isCurrent() || c.succeeded() && c.kind == staleRead }
 func (c *call) isCurrent() bool { return c.succeeded() && (c.kind == write || c.kind == read) }
 
 // record is the calls for one name, in the order in which they began.
 type record []*call
 
-// until returns how long a call may have an effect. The system may complete one that has failed, so
-// that lasts until it was repeated with success.
+// until returns the latest time at which a call may take effect. The system may still complete a call that has failed,
+// so such a call lasts until a later call of the same kind has succeeded.
 func (r record) until(c *call) time.Duration {
 	if c.err == nil {
 		return c.ended
@@ -84,7 +91,7 @@ func (r record) until(c *call) time.Duration {
 	return end
 }
 
-// during returns the calls of some kinds that may have had an effect between two moments.
+// during returns the calls of the given kinds that may have taken effect between from and to.
 func (r record) during(from, to time.Duration, kinds ...kind) (list record) {
 	for _, c := range r {
 		if slices.Contains(kinds, c.kind) && c.began < to && !c.refused() && r.until(c) > from {
@@ -99,7 +106,8 @@ func (r record) resets(from, to time.Duration) record {
 	return r.during(from, to, deletion, restoring, recovery)
 }
 
-// acknowledged returns the state that the group must have had at least, throughout a call.
+// acknowledged returns the longest state that was acknowledged before c began, and that no deletion, restore or
+// recovery can have replaced before c ended.
 func (r record) acknowledged(c *call) (items []int) {
 	for _, a := range r {
 		if a.isCurrent() && a.ended < c.began && len(a.items) > len(items) &&
@@ -114,5 +122,6 @@ func extends(items, prefix []int) bool {
 	return len(items) >= len(prefix) && slices.Equal(items[:len(prefix)], prefix)
 }
 
-// related reports whether two states stem from one group. Each item is written once.
+// related reports whether two states come from the same group. Items are unique, so the first item identifies the
+// group.
 func related(a, b []int) bool { return len(a) > 0 && len(b) > 0 && a[0] == b[0] }

@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Alarms ring. The alarm of an item is never early, by the log's time or by the machines' clocks,
-// and rings once. It is on time while there are no faults. And that of an acknowledged item does
-// ring, whatever elections, moves and restores there have been.
+// alarmsRing is the checker for alarms. An item's alarm fires only once, and never early, by the log's time or by the
+// machines' clocks. It fires on time while there are no faults. The alarm of an acknowledged item fires eventually,
+// despite any elections, moves and restores.
 const alarmsRing = "alarms ring"
 
-// alarmSlack is enough for a move or a handover to end.
+// alarmSlack is how late an alarm may fire without faults. It allows for a replica move or a leadership transfer.
 const alarmSlack = 3 * time.Second
 
 // checkAlarm is called for each event that a reader or the receiver gets.
@@ -46,7 +46,7 @@ func (r *run) mayBeCopied(w *call) bool {
 	})
 }
 
-// checkAlarmsHaveRung is for the end.
+// checkAlarmsHaveRung checks at the end of a history that each due alarm of the group has fired exactly once.
 func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 	now := r.now()
 	due := filter(r.judge.records[name].acknowledged(&call{began: now, ended: now}),
@@ -57,7 +57,7 @@ func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 	var t Tail
 	var silent []int
 	if !r.await(lateness, func() bool {
-		t, _ = r.tail(name, r.anywhere(r.choices)) // after an error, all are silent
+		t, _ = r.tail(name, r.anywhere(r.choices)) // after an error, all alarms count as not fired
 		silent = filter(due, func(item int) bool { return !slices.Contains(t.Rung, item) })
 		return len(silent) == 0
 	}) {

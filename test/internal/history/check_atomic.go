@@ -13,15 +13,16 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Failures change nothing. In an [Atomic] system, a command that fails halfway leaves no trace on any replica, and
-// neither does a trial. Its caller gets its error, and a command that would panic never enters a log.
+// failuresChangeNothing is the checker for an [Atomic] system. Neither a command that fails halfway nor a trial run
+// may change any replica. The caller gets the command's error, and a command that would panic never enters a log.
 const failuresChangeNothing = "failures change nothing"
 
-// Atomic is a [Directed] system whose application has the option typed.Atomic, if its [Traits] say so.
+// Atomic is a [Directed] system that can run failing commands. [Traits].Atomic says whether its application has the
+// option typed.Atomic in this history.
 type Atomic interface {
-	// Spoil calls [Ledger.Spoil] for the group with a name. With a key, the system may send it again.
+	// Spoil calls [Ledger.Spoil] on the named group. If key is true, it uses an idempotency key, and may retry.
 	Spoil(ctx context.Context, via raft.PeerID, name raft.GroupID, s Spoiler, key bool) error
-	// Audit calls [Ledger.Audit] for the group with a name.
+	// Audit calls [Ledger.Audit] on the named group.
 	Audit(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) (Audit, error)
 }
 
@@ -29,12 +30,12 @@ type Atomic interface {
 type Spoiler struct {
 	Item   int
 	Panics bool
-	// Race, unless it is 0, is shared by two commands that are sent at once. The first to be applied succeeds, and adds
-	// no item. So the other one usually passes its trial, and fails only when it is committed.
+	// Race, unless it is 0, is the same in two commands that are sent at once. The first to be applied succeeds, and
+	// adds no item. So the second usually passes its trial run, and fails only after it is committed.
 	Race int
 }
 
-// ErrSpoiled is the error of that command.
+// ErrSpoiled is the error that [Ledger.Spoil] returns or panics with.
 var ErrSpoiled = errors.New("the command has failed halfway")
 
 // buckets is the number of keys of Ledger.Sums.
@@ -49,7 +50,7 @@ func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
 	if len(l.Items) > 0 {
 		l.Items[0] = s.Item
 	}
-	_, _ = l.Add(e, s.Item) // it has no errors
+	_, _ = l.Add(e, s.Item) // Add never fails
 	l.Sums.Delete(s.Item % buckets)
 	l.Sums.Set((s.Item+1)%buckets, -s.Item)
 	l.Sums.Set(buckets+s.Item, s.Item)
@@ -67,12 +68,12 @@ type Audit struct {
 	Events int
 }
 
-// Audit is a query.
+// Audit is a query that returns the ledger's redundant fields, so that a checker can compare them.
 func (l *Ledger) Audit(struct{}) (Audit, error) {
 	return Audit{l.Items, maps.Collect(l.Sums.All()), len(l.Rung), latest(l.Last).Number}, nil
 }
 
-// keepSpoiling is a client whose commands fail. It is slow enough to let groups fall asleep.
+// keepSpoiling runs a client whose commands fail. It pauses long enough for groups to become quiescent.
 func (r *run) keepSpoiling(ctx context.Context, d dice) {
 	for round := 0; ctx.Err() == nil; r.pause(d.upTo(4 * time.Second)) {
 		round++
@@ -97,7 +98,8 @@ func (r *run) keepSpoiling(ctx context.Context, d dice) {
 func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
-	// The call is in no record, because it may change no answer. Its item is known, so that it is recognized anywhere.
+	// Don't add the call to a record, because it must not affect any answer. Register only its item, so that the
+	// checkers recognize the item wherever it shows up.
 	c := &call{kind: spoiling, name: name, via: m.ID, began: r.now(), ended: never, item: len(r.judge.writes) + 1}
 	r.judge.writes[c.item], s.Item = c, c.item
 	var err error
@@ -135,7 +137,8 @@ func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
 	}
 }
 
-// checkNothingIsSpoiled is for the end. A stale read goes to the machine's own replica, if it has one.
+// checkNothingIsSpoiled audits a group through every machine at the end of a history. It uses stale reads, which go to
+// the machine's own replica if it has one.
 func (r *run) checkNothingIsSpoiled(name raft.GroupID, machines []*machine) {
 	for _, m := range machines {
 		r.audit(name, m, node.Stale)

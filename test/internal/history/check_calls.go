@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every answer is true. The callers of a [Directed] system are judged by nothing but each other's
-// answers. A state is a list of items, and each write appends a new one, so an answer shows which
-// writes came before it. Beside nothingIsLost and doneIsTrue, these hold:
+// This file checks the answers that the callers of a [Directed] system get, using only the answers of other callers. A
+// state is a list of items, and each write appends a new item, so an answer shows which writes came before it. The
+// file reports violations of nothingIsLost, doneIsTrue, and the following checkers.
 const (
-	// "No such group" is never said of a name that exists, by a process however far behind.
+	// noIsTrue requires that no process, however far behind, answers "no such group" for a name that exists.
 	noIsTrue = "no is true"
-	// A state has each item once, none that was refused, and none of another tenant.
+	// appliedOnce requires that a state has no duplicate item, no rejected item, and no item of another tenant.
 	appliedOnce = "applied once"
 )
 
@@ -23,7 +23,7 @@ const (
 type judge struct {
 	records map[raft.GroupID]record
 	writes  map[int]*call // by item
-	// staleFor is for how long after a deletion a process that hears nobody may serve stale reads.
+	// staleFor is how long after a deletion an isolated process may still serve stale reads of the group.
 	staleFor time.Duration
 	Excuse   func(checkers.Excuse, bool) bool
 	failures []Failure
@@ -33,7 +33,7 @@ func (j *judge) failf(checker, format string, args ...any) {
 	j.failures = append(j.failures, Failure{checker, fmt.Sprintf(format, args...)})
 }
 
-// check holds a call that has just ended against those that have ended before.
+// check compares a call that has just ended with the calls that have ended before.
 func (j *judge) check(b *call) {
 	r := j.records[b.name]
 	if b.hasState() {
@@ -84,7 +84,8 @@ func (j *judge) checkItems(r record, b *call) {
 	}
 }
 
-// checkOneHistory is for two states, stale or not. Only a restore or a recovery forks a group.
+// checkOneHistory checks that of two states of one group, stale or not, one is a prefix of the other. Only a restore
+// or a forced recovery may fork a group's history.
 func (j *judge) checkOneHistory(r record, a, b *call) {
 	if related(a.items, b.items) && !extends(a.items, b.items) && !extends(b.items, a.items) &&
 		len(r.during(0, b.ended, restoring)) == 0 && !j.recovered(r, 0, b.ended) {
@@ -96,14 +97,14 @@ func (j *judge) recovered(r record, from, to time.Duration) bool {
 	return j.Excuse(checkers.LostMajority, len(r.during(from, to, recovery)) > 0)
 }
 
-// restores reports whether a restore between two moments can have led to a state.
+// restores reports whether items can be the result of a restore between from and to.
 func (j *judge) restores(r record, from, to time.Duration, items []int) bool {
 	return slices.ContainsFunc(r.during(from, to, restoring), func(c *call) bool {
 		return extends(items, j.records[c.source.name].acknowledged(c.source))
 	})
 }
 
-// The rest are for a call b that began after a had succeeded.
+// checkKept checks that b has all items of a. Here and in the checks below, call b began after call a had succeeded.
 
 func (j *judge) checkKept(r record, a, b *call) {
 	if extends(b.items, a.items) ||
@@ -138,11 +139,11 @@ func (j *judge) checkDeleted(r record, a, b *call) {
 	}
 }
 
-// checkRestored wants what was acknowledged before the backup, and nothing that was written between
-// the backup and the restore.
+// checkRestored checks the state b after the restore a. It must have every item that was acknowledged before the
+// backup, and no item that was written between the backup and the restore.
 func (j *judge) checkRestored(r record, a, b *call) {
 	if len(r.resets(a.began, b.ended)) > 1 {
-		return // the later one counts
+		return // another deletion, restore or recovery may have replaced the state
 	}
 	discarded := func(item int) bool {
 		w := j.writes[item]

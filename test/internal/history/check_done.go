@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// "Done" is true. When a command returns nil, the groups are as the manual says:
+// doneIsTrue is the checker for successful commands. When a command returns nil, the groups are as the manual says:
 //
 //   - A drained machine has no vote, and gets none until a command ends the drain.
 //   - A deleted group acknowledges no write.
 //   - A moved replica has moved, and a rebalance has left nothing to clean up.
 //
-// Other commands and faults may undo the last of these at once, so it is checked without them.
+// Other commands and faults may undo the last condition at once, so it is checked only in their absence.
 const doneIsTrue = "done is true"
 
 func (r *run) checkDone(c *command) {
@@ -21,7 +21,7 @@ func (r *run) checkDone(c *command) {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
 	case Delete, DeleteByAPI:
-		if !r.Directed { // there the clients find out, see check_calls.go
+		if !r.Directed { // a Directed system's deletions are checked in check_calls.go
 			c.group.deleted = true
 			r.checkDeletionsLast()
 		}
@@ -54,8 +54,8 @@ func (r *run) checkDrained(c *command, m *machine) {
 	}
 }
 
-// hidesLostReplica is the limit that docs/internals/HOSTS.md names: a process that has lost its
-// disk does not know its groups, so a drain misses those whose other voters do not answer.
+// hidesLostReplica reports whether the known limit in docs/internals/HOSTS.md applies: a process that has lost its
+// disk does not know its groups, so a drain misses a group whose other voters do not answer.
 func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 	silent := func(p raft.Peer) bool {
 		other := r.machine(p.ID)
@@ -65,8 +65,8 @@ func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 		slices.ContainsFunc(g.conf.Voters, silent)
 }
 
-// checkDrainsLast is called for each committed configuration. A learner is no harm to a group of
-// Hosts: a move that was planned before the drain may add one, and must then give up.
+// checkDrainsLast checks that a committed configuration adds no drained machine. Unless the system is unattended, it
+// may add one as a learner: a move that was planned before the drain may get that far, and must then give up.
 func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
 	added := without(g.conf.Voters, before.Voters)
 	if r.Unattended {
@@ -79,7 +79,7 @@ func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
 	}
 }
 
-// checkDeletionsLast tries a write at each replica that a deleted group still has.
+// checkDeletionsLast checks that each remaining replica of a deleted group rejects a write.
 func (r *run) checkDeletionsLast() {
 	for _, g := range filter(r.groups, func(g *group) bool { return g.deleted }) {
 		for _, m := range r.machines {
@@ -106,7 +106,7 @@ func (r *run) checkRebalanced(c *command) {
 	}
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(c.reopens, func(m *machine) bool { return g.lists(m.ID) }) {
-			continue // the operator has left out all that know it
+			continue // the rebalance did not include any machine that knows this group
 		}
 		if len(g.conf.Learners) > 0 || g.conf.Joint() {
 			r.failf(doneIsTrue, "a rebalance is done, but %s has an unfinished move: %v", g.name, g.conf)

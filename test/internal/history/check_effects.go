@@ -9,31 +9,32 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Side effects stay right through copies, restores and deletions.
+// These checkers cover side effects, that is deliveries and alarms, across copies, restores and deletions of groups.
 const (
-	// From the end of a restore with a hold until the release, the group delivers nothing and rings no alarm.
+	// heldDoesNothing requires that a group which was restored with a hold delivers no event and fires no alarm until
+	// it is released.
 	heldDoesNothing = "held does nothing"
-	// Events that are sent with the same typed.Event.History are of one group, and of one course of it. A name has no
-	// more histories than its deletions and restores explain.
+	// historyIsTold requires that events with the same typed.Event.History come from one unforked history of one
+	// group, and that a name has no more histories than its deletions and restores explain.
 	historyIsTold = "history is told"
-	// A deletion that was not told to discard events is done only when the events of all acknowledged writes are
-	// delivered.
+	// deletionDelivers requires that a deletion that was not told to discard events succeeds only after the events of
+	// all acknowledged writes were delivered.
 	deletionDelivers = "a deletion delivers"
 )
 
-// effects is what the receiver of a [Directed] system knows.
+// effects is the state of the receiver to which a [Directed] system delivers its events.
 type effects struct {
 	downUntil time.Time
-	// held is the name that is held for sure, or empty.
+	// held is the name of the group that is certainly on hold, or empty.
 	held      raft.GroupID
-	items     map[int]bool // whose events were delivered
+	items     map[int]bool // the items whose events were delivered
 	histories map[string]*course
 }
 
-// course is what was sent with one typed.Event.History.
+// eventHistory has the events that were sent with one typed.Event.History.
 type course struct {
 	name raft.GroupID
-	ids  map[int]uint64 // by Event.Number
+	ids  map[int]uint64 // maps Event.Number to Event.ID
 }
 
 // checkSent is called for all events that reach the receiver, also for those that it refuses.
@@ -63,14 +64,15 @@ func (r *run) checkNewHistory(name raft.GroupID) {
 			count++
 		}
 	}
-	// A recovery also starts a history, and so may the repair of the side that it has left out.
+	// A forced recovery also starts a history, and so may the repair of the members that it has excluded. So skip the
+	// check after a recovery.
 	record, now := r.judge.records[name], r.now()
 	if resets := record.resets(0, now); count > 1+len(resets) && len(record.during(0, now, recovery)) == 0 {
 		r.failf(historyIsTold, "%s has had %d histories, with only these calls to explain that: %v", name, count, resets)
 	}
 }
 
-// checkDeletionDelivered follows the success of a deletion that waits for deliveries.
+// checkDeletionDelivered checks deletionDelivers after a deletion that waits for deliveries has succeeded.
 func (r *run) checkDeletionDelivered(c *call) {
 	r.Counts["deletions that wait for deliveries"]++
 	record := r.judge.records[c.name]
@@ -85,7 +87,8 @@ func (r *run) checkDeletionDelivered(c *call) {
 	}
 }
 
-// deleteWhileReceiverIsDown deletes a group just after a write whose event has to wait.
+// deleteWhileReceiverIsDown takes the receiver down for a while, writes to a group, and starts a deletion that must
+// wait until the write's event is delivered.
 func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
 	if m := r.anywhere(d); m != nil {
 		r.effects.downUntil = time.Now().Add(d.upTo(4 * time.Second))
@@ -110,7 +113,7 @@ func (r *run) holdCopy(d dice) {
 	name := pick(d, []raft.GroupID{from, pick(d, names)})
 	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
 	if !r.insist(c, 1, d) {
-		return // it is repeated without the hold
+		return // the retry will be without the hold
 	}
 	r.Counts["holds"]++
 	r.effects.held = name

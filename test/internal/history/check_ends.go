@@ -10,16 +10,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Everything ends, or names its obstacle. A command returns, and its error names a machine or a
-// group. An unattended group that stays flawed says what it waits for. And once the faults are over
-// and there are enough machines, every group becomes whole: by itself, or by a few rounds of the
-// runbook's commands.
+// everythingEnds is the checker for liveness. Every command returns, and its error names a machine or a group. An
+// unattended group that stays unhealthy reports what it waits for. Once the faults are over and there are enough
+// machines, every group becomes fully healthy: by itself, or after a few rounds of the runbook's commands.
 const everythingEnds = "everything ends"
 
 const (
-	// commandLimit is enough to wait in vain for each machine in turn.
+	// commandLimit is the timeout of a command. It allows the command to time out on each machine in turn.
 	commandLimit = 5 * time.Minute
-	// mendingLimit is enough for an autopilot to take several machines for dead, one after the other.
+	// mendingLimit is the timeout of a repair. It allows an autopilot to declare several machines dead in turn.
 	mendingLimit = 3 * time.Minute
 	maxRounds    = 6
 )
@@ -29,7 +28,8 @@ var (
 	someName   = regexp.MustCompile(`\b[mg]\d+\b`)
 )
 
-// checkFailure looks at the error of a command. cause is why its context has ended, if it has.
+// checkFailure checks that a failed command did not run out of time, and that its error names a machine or a group.
+// The parameter cause is the cause of the command's context, or nil.
 func (r *run) checkFailure(c *command, err, cause error) {
 	switch {
 	case errors.Is(cause, errEndless):
@@ -67,7 +67,7 @@ func (r *run) checkObstacleIsNamed() {
 	}
 }
 
-// flaw returns what is not as it should be about a group, given the machines that could serve it.
+// flaw describes what is wrong with a group, given the machines that could serve it. It returns "" if nothing is.
 func (r *run) flaw(g *group) string {
 	c, n, serving := &g.conf, r.leader(g), filter(r.machines, (*machine).serves)
 	switch {
@@ -98,13 +98,14 @@ func (r *run) flaw(g *group) string {
 	if len(used) < min(len(available), r.Voters) && !r.settling {
 		return fmt.Sprintf("%s has voters in %d of %d zones", g.name, len(used), len(available))
 	}
-	if !n.Health().OK() { // all is well, and the verdict must say so
+	if !n.Health().OK() { // the group is fine, so its health verdict must agree
 		return fmt.Sprintf("%s is not healthy: %+v", g.name, n.Health())
 	}
 	return ""
 }
 
-// endFaults also takes drained machines away, and adds those that are missing.
+// endFaults restarts and reconnects all machines, and waits for running commands. It also removes drained machines,
+// and adds machines until there are enough.
 func (r *run) endFaults() {
 	r.noteUndecided()
 	r.logf("the faults end")
@@ -132,7 +133,7 @@ func (r *run) upgradeRest() {
 	}
 }
 
-// checkEverythingEnds ends the faults, and has the groups mended.
+// checkEverythingEnds ends the faults, and checks that all groups are repaired, automatically or by the runbook.
 func (r *run) checkEverythingEnds() {
 	r.endFaults()
 	limit := mendingLimit
@@ -169,7 +170,8 @@ func (r *run) provide() {
 	}
 }
 
-// finishRemovals switches off the machines whose removal was tried, as soon as the group bears it.
+// finishRemovals shuts down each machine that the operator has tried to remove, as soon as the group keeps its
+// majority without that machine.
 func (r *run) finishRemovals() {
 	for _, m := range filter(r.machines, func(m *machine) bool { return m.closed && !m.gone }) {
 		if r.await(mendingLimit, func() bool { return r.mayHarm(m) }) {
@@ -178,8 +180,9 @@ func (r *run) finishRemovals() {
 	}
 }
 
-// followRunbook repeats the commands that mend everything, until all are done twice in a row: a
-// rebalance that refills or readdresses a process leaves the moves to the next one.
+// followRunbook repeats the runbook's repair commands until all succeed in two rounds in a row, and reports whether
+// the last round succeeded. It takes two rounds because a rebalance that refills or readdresses a process leaves the
+// moves to the next rebalance.
 func (r *run) followRunbook() bool {
 	clean := 0
 	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {
@@ -204,7 +207,7 @@ func (r *run) followRunbook() bool {
 	return clean > 0
 }
 
-// remains returns the first thing that is not as it should be in the end.
+// remains describes the first problem that is left at the end of a history, or returns "".
 func (r *run) remains() string {
 	r.observe()
 	for _, g := range r.live() {
@@ -229,7 +232,7 @@ func (r *run) remains() string {
 	return ""
 }
 
-// describe adds to the history what the machines say.
+// describe logs the status of every running machine and of its members, to explain a failure.
 func (r *run) describe() {
 	var names []raft.GroupID
 	for _, g := range r.groups {

@@ -13,27 +13,28 @@ import (
 )
 
 const (
-	// A reader of a feed gets each event once, in order, on whichever machines it follows. It is not
-	// kept waiting for what was acknowledged, and gets [typed.ErrCursor] only if events were dropped
-	// or the state was replaced.
+	// readersMissNothing requires that a reader of a feed gets each event once and in order, whichever machines it
+	// reads from. The reader is not kept waiting for acknowledged events, and gets [typed.ErrCursor] only if events
+	// were dropped or the state was replaced.
 	readersMissNothing = "readers miss nothing"
-	// The receiver gets each event at least once, and none before it has taken the one before.
+	// allIsDelivered requires that the receiver gets each event at least once, and only after it has accepted the
+	// previous event.
 	allIsDelivered = "all is delivered"
 )
 
-// readers is how many follow feeds at a time.
+// readers is the number of concurrent feed readers.
 const readers = 2
 
-// readerPatience is how long a reader may be left without news or an error: a few times the ten
-// election timeouts that the manual names, since a call may first wait for the directory.
+// readerTimeout is how long a reader may go without a batch or an error. It is a few times the ten election timeouts
+// that the manual names, because a call may first wait for the directory group.
 const readerPatience = 3 * lateness
 
 // reader follows the feed of one name.
 type reader struct {
 	name   raft.GroupID
 	prefix string
-	since  time.Duration // when it asked for the state
-	Tail                 // up to where it has read
+	since  time.Duration // when the reader asked for its initial position
+	Tail                 // the position up to which it has read
 }
 
 func (f *reader) String() string {
@@ -51,8 +52,8 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 	return t, err
 }
 
-// keepReading is a reader, mostly of the group that the faults are aimed at. It changes machines,
-// at once or after a break, so either the next replica or the reader may be behind.
+// keepReading runs a feed reader, mostly on the group that the faults target. It switches machines, at once or after a
+// pause, so that either the next replica or the reader may be behind.
 func (r *run) keepReading(ctx context.Context, d dice) {
 	var f *reader
 	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, lateness}
@@ -73,7 +74,8 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 	}
 }
 
-// follow reads for some time, and reports whether the reader can go on.
+// follow reads the feed through m for about the duration stay, and reports whether the reader's cursor is still
+// usable.
 func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Duration) bool {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -106,7 +108,8 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	return !errors.Is(end, ErrNoGroup)
 }
 
-// checkBatch also moves the reader on. A replica may be behind until it has waited for news.
+// checkBatch checks a batch of events, and advances the reader. The parameter waited is false for the first batch from
+// a replica, which may still be behind. Later batches may be empty only if the reader has caught up.
 func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 	for _, e := range batch.Events {
 		r.Counts["events read"]++
@@ -142,7 +145,7 @@ func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
 	}
 }
 
-// checkEvent holds an event against what the writer of its item was told.
+// checkEvent compares an event with the answer that the writer of its item got.
 func (r *run) checkEvent(checker string, e typed.Event[Event]) {
 	if r.checkAlarm(e); e.Key != keys[added] {
 		return
@@ -190,7 +193,8 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 	return err
 }
 
-// checkFeedEnds is for the end, when each name has just acknowledged a write.
+// checkFeedEnds checks at the end of a history that a group's last event gets delivered. Each group has just
+// acknowledged a write by then.
 func (r *run) checkFeedEnds(name raft.GroupID) {
 	var t Tail
 	var err error

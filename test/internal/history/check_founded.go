@@ -1,11 +1,12 @@
 package history
 
-// No group is founded twice. A [Directed] system may give up a founding and try another id, but no
-// id ever has two lives. And until a name is deleted or restored, its writes go to one id.
+// foundedOnce requires that no group is bootstrapped twice. A [Directed] system may abandon a bootstrap and try
+// another group ID, but no group ID ever has two life IDs. And until a name is deleted or restored, all its writes go
+// to one group ID.
 const foundedOnce = "founded once"
 
-// groupWithID returns the group of a member that has applied a configuration, or nil if that has a
-// second life.
+// groupWithID returns the group of a replica that has applied a configuration with the given life ID. If the group is
+// known with another life ID, it reports a failure and returns nil.
 func (r *run) groupWithID(at replica, life uint64) *group {
 	g := r.byID[at.group]
 	if g == nil {
@@ -18,7 +19,7 @@ func (r *run) groupWithID(at replica, life uint64) *group {
 	return g
 }
 
-// noteServed learns the id of a name, from where an acknowledged write has arrived.
+// noteServed records which group ID a name has, by looking up where the acknowledged write c was applied.
 func (r *run) noteServed(c *call) {
 	g := r.arrived[c.item]
 	if g == nil || len(r.judge.records[c.name].resets(c.began, c.ended)) > 0 {

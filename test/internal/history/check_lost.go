@@ -8,9 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Nothing acknowledged is lost. In the end, every member of a group that nobody has deleted has the
-// same commands: each acknowledged one once, none that was refused, and none of another group, such
-// as an earlier one of its name.
+// nothingIsLost requires that no acknowledged write is lost. In the end, all members of a group that was not deleted
+// have the same commands: each acknowledged command once, no rejected command, and no command of another group, such
+// as an earlier group of the same name.
 const nothingIsLost = "nothing is lost"
 
 func (r *run) checkNothingIsLost() {

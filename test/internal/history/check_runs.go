@@ -8,13 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every member runs. None fails unless the history makes it panic, and every machine boots, unless
-// its program is too old for a group. And that is never so after a rollback, as long as the machine
-// has shared a group with one that has not been upgraded.
+// membersRun requires that no member fails unless the history makes it panic, and that every machine boots unless its
+// program is too old for a group. A machine that was rolled back must not be too old, as long as it has always shared
+// a group with a machine that was not upgraded.
 const membersRun = "members run"
 
-// trackUpgrades notes who has lost the way back. It is called when a machine is upgraded or a group
-// is deleted, and with each committed configuration of a group.
+// trackUpgrades clears mayRevert on the machines that can no longer be rolled back safely. It is called when a machine
+// is upgraded, when a group is deleted, and for each committed configuration.
 func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 	lags := func(p raft.Peer) bool { return !r.machine(p.ID).upgraded }
 	for _, m := range r.machines {
@@ -22,7 +22,7 @@ func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 			return g.lists(m.ID) && slices.ContainsFunc(g.conf.Members(), lags)
 		})
 	}
-	if changed != nil && changed.conf.Version == newVersion { // it may have risen before it came
+	if changed != nil && changed.conf.Version == newVersion { // the group's version may have risen before the new member joined
 		for _, p := range without(changed.conf.Members(), before.Members()) {
 			r.machine(p.ID).mayRevert = false
 		}

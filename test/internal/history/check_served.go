@@ -8,12 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every machine serves. Without faults, each machine of a [Directed] system takes writes for each
-// name, or says that there is no such group. A broken tenant, or one link that is cut, changes that
-// for no other group.
+// everyMachineServes requires that, without faults, each machine of a [Directed] system accepts writes for each name,
+// or answers that there is no such group. A broken tenant or a single cut link must not affect any other group.
 const everyMachineServes = "every machine serves"
 
-// checkServed returns the names that exist.
+// checkServed writes to every name through each machine, to check everyMachineServes. It returns the names that exist.
 func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 	for _, name := range names {
 		for _, m := range machines {
@@ -35,9 +34,9 @@ func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 	return slices.Compact(served)
 }
 
-// No trace is left. In the end, the directory lists exactly the names that are served, on every
-// machine. No machine stores another group: neither a deleted one, nor a founding that was given
-// up. And each replica has all that was acknowledged.
+// noTraceIsLeft requires that, in the end, the directory group lists exactly the names that are served, on every
+// machine. No machine may store any other group, such as a deleted group or an abandoned bootstrap. And each replica
+// has all acknowledged items.
 const noTraceIsLeft = "no trace is left"
 
 func (r *run) checkEnd() {
@@ -67,7 +66,7 @@ func (r *run) checkEnd() {
 	}
 }
 
-// trace returns the first one that it finds.
+// trace describes the first violation of noTraceIsLeft, or returns "".
 func (r *run) trace(machines []*machine, served []raft.GroupID) string {
 	for _, m := range machines {
 		for _, id := range r.directed.Stored(m.ID) {

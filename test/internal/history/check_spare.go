@@ -9,17 +9,17 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// No step of ours lowers the failures that a group can bear. Each committed change of the voters is
-// judged by what the machines really do, not by the verdict on which it was decided. It must leave
-// as many working voters beyond a majority, and must not bring working voters together in a zone.
-// And no voter's data is deleted.
+// spareIsKept requires that no automatic step reduces the number of failures that a group tolerates. Each committed
+// change of the voters is judged by the machines' real state, not by the health verdict that it was based on. The
+// change must leave as many working voters beyond a majority as before, and must not concentrate working voters in a
+// zone. And no voter's data may be deleted.
 //
-// The verdict may be late, so a machine that has just changed counts as whatever suits the step. A
-// removal from an unattended group is the operator's step, and not ours.
+// The verdict may be late, so a machine that has just failed or recovered counts as whichever justifies the step. A
+// removal from an unattended group is exempt, because the operator has decided it.
 const spareIsKept = "spare is kept"
 
-// noteUndecided is called before each operation. A fault can delay the commit of a change for any
-// time, and the change must be judged by when it was decided.
+// noteUndecided records which groups have an uncommitted configuration. It is called before each operation. A fault
+// can delay a commit indefinitely, and the change must be judged by the situation in which it was proposed.
 func (r *run) noteUndecided() {
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(r.machines, func(m *machine) bool {
@@ -42,7 +42,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 	for _, p := range g.conf.Members() {
 		if was, ok := before.Peer(p.ID); ok && was.Addr != p.Addr {
-			r.touch(r.machine(p.ID)) // only now can the others reach it
+			r.touch(r.machine(p.ID)) // only now can the others reach the machine
 		}
 	}
 	since, old, next := decided.Add(-lateness), before.Voters, g.conf.Voters
@@ -71,7 +71,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 }
 
-// isCutFrom reports whether a machine can exchange no message with any other of some voters.
+// isCutFrom reports whether m's links to all other given voters are dead in at least one direction.
 func (r *run) isCutFrom(m *machine, voters []raft.Peer) bool {
 	dead := func(l transport.Link) bool { return l.Cut || l.Drop == 1 }
 	return !slices.ContainsFunc(voters, func(p raft.Peer) bool {
@@ -79,8 +79,8 @@ func (r *run) isCutFrom(m *machine, voters []raft.Peer) bool {
 	})
 }
 
-// surelyWorks reports whether a voter has had nothing wrong with it since some time, nor with its
-// links to the other voters.
+// surelyWorks reports whether a voter has been free of faults since the given time, and has sound links to the other
+// voters.
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
 	flawed := func(q raft.Peer) bool { return len(r.between(m, r.machine(q.ID))) > 0 }

@@ -11,13 +11,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// names are those that the clients of a [Directed] system use, whether they exist or not.
+// names are the group names that the clients of a [Directed] system use, whether the groups exist or not.
 var names = []raft.GroupID{"g1", "g2", "g3", "g4", "g5"}
 
 // clientPatience is how long a client waits for an answer.
 const clientPatience = 3 * time.Second
 
-// now returns the time since the beginning, and never the same twice.
+// now returns the time since the history began. Each call returns a later time than the previous call.
 func (r *run) now() time.Duration {
 	r.latest = max(r.latest+1, time.Since(r.began))
 	return r.latest
@@ -29,7 +29,7 @@ func (r *run) open(k kind, name raft.GroupID, via raft.PeerID) *call {
 	return c
 }
 
-// close ends a call, and has it judged.
+// close records the end of a call, and checks its answer.
 func (r *run) close(c *call, err error) {
 	c.ended, c.err, c.noGroup = r.now(), err, errors.Is(err, ErrNoGroup)
 	if c.noGroup {
@@ -49,7 +49,7 @@ func (r *run) close(c *call, err error) {
 var errOutlived = &raft.Error{Outcome: raft.Unknown,
 	Err: errors.New("the answer may be that of a group which has missed its deletion")}
 
-// ask makes a write or a read, and returns when it has ended.
+// ask writes to or reads from the named group through m, and returns the finished call.
 func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
@@ -79,8 +79,8 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 	return c
 }
 
-// survivors returns the groups of a name that may have missed their deletion. Soon after the last
-// fault they must have heard of it.
+// survivors returns the groups with this name that may have missed their deletion. It returns nil once the faults have
+// been over for verdictDelay, because by then all groups must have learned of it.
 func (r *run) survivors(name raft.GroupID) []*group {
 	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > lateness {
 		return nil
@@ -91,7 +91,7 @@ func (r *run) survivors(name raft.GroupID) []*group {
 	})
 }
 
-// askAll makes a call for each of some names through each of some machines, all at once.
+// askAll starts a call for each of the names through each of the machines, all at once.
 func (r *run) askAll(k kind, machines []*machine, names ...raft.GroupID) {
 	for _, m := range machines {
 		for _, name := range names {
@@ -100,7 +100,7 @@ func (r *run) askAll(k kind, machines []*machine, names ...raft.GroupID) {
 	}
 }
 
-// keepAsking is the clients. In some histories they are so few that groups fall asleep.
+// keepAsking runs the clients of a [Directed] system. In some histories they are so slow that groups become quiescent.
 func (r *run) keepAsking(ctx context.Context, d dice) {
 	gap := pick(d, []time.Duration{time.Second, time.Second, 4 * time.Second})
 	for ; ctx.Err() == nil; r.pause(d.upTo(gap)) {
@@ -115,7 +115,7 @@ func (r *run) keepAsking(ctx context.Context, d dice) {
 	}
 }
 
-// noteDeletedReplicas stands in for [Program].Deleted, which such a system does not call.
+// noteDeletedReplicas polls for deleted replicas, because a [Directed] system does not call [Program].Deleted.
 func (r *run) noteDeletedReplicas() {
 	for at := range r.states {
 		if r.machine(at.id).up && !r.system.Holds(at.id, at.group) {

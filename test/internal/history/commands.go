@@ -7,17 +7,21 @@ import (
 	"time"
 )
 
-// command is a [Command] that runs.
+// command is a [Command] in progress.
 type command struct {
 	Command
-	began   time.Time
-	alone   bool       // no other command has had an effect meanwhile, nor a directory
-	group   *group     // nil: it names none
-	reopens []*machine // it may end their drains
+	began time.Time
+	// alone is true if no other command, and no directory group, can have had an effect while this command ran.
+	alone bool
+	// group is the group that the command names, or nil.
+	group *group
+	// reopens are the machines whose drains the command may end.
+	reopens []*machine
 
-	// These are for a name of a [Directed] system.
+	// call is the recorded call, if the command is for a name of a [Directed] system.
 	call *call
-	ends []*group // that have had the name
+	// ends are the groups that have had that name, and that the command deletes or replaces.
+	ends []*group
 }
 
 var errInterrupted = errors.New("the operator has interrupted the command")
@@ -43,7 +47,7 @@ func (r *run) drainTwo(d dice) bool {
 	return r.drain(d) && first
 }
 
-// commandInOutage has the operator work with what a part of the machines know.
+// commandInOutage halts some machines, and gives a command that can reach only the remaining machines.
 func (r *run) commandInOutage(d dice) bool {
 	for _, m := range filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up }) {
 		r.halt(m, false)
@@ -55,7 +59,7 @@ func (r *run) commandInOutage(d dice) bool {
 	return given
 }
 
-// rebalance names the machines that run, with or without the drained ones.
+// rebalance starts a rebalance over the running machines, with or without the drained machines.
 func (r *run) rebalance(d dice) bool {
 	all := d.oneIn(3)
 	named := filter(r.machines, func(m *machine) bool { return m.up && (all || !m.drained) })
@@ -73,7 +77,7 @@ func (r *run) moveReplica(d dice) bool {
 		r.give(Command{Verb: Move, Group: g.name, From: pick(d, g.conf.Voters).ID, To: to.ID}, d)
 }
 
-// deleteGroup repeats a deletion that is not done, or else begins one.
+// deleteGroup retries an unfinished deletion, or else starts a new deletion.
 func (r *run) deleteGroup(d dice) bool {
 	g := pick(d, r.dying())
 	if g == nil && len(r.live()) > 1 {
@@ -89,7 +93,7 @@ func (r *run) deleteGroup(d dice) bool {
 	return r.give(c, d)
 }
 
-// give starts a command, and lets the history go on beside it.
+// startCommand runs a command in the background, with random faults, delays and interruptions.
 func (r *run) give(c Command, d dice) bool {
 	c.Flaky, c.Seed = d.oneIn(3) && !r.Directed, d.Uint64()
 	if d.oneIn(4) && !r.Directed {
@@ -103,12 +107,12 @@ func (r *run) give(c Command, d dice) bool {
 		interruption = time.Millisecond + c.Hesitation + d.upTo(2*time.Second)
 	}
 	running := r.begin(c)
-	r.spawn(func() { _ = r.execute(running, interruption) }) // it is checked there
+	r.spawn(func() { _ = r.execute(running, interruption) }) // execute checks the result
 	return true
 }
 
-// begin notes what a command may bring about from now on. Unless it names machines, it names all
-// that exist.
+// begin registers a command, and records the effects that it may have from now on. If c.Named is nil, the command
+// talks to all machines that exist.
 func (r *run) begin(c Command) *command {
 	if c.Named == nil {
 		c.Named = ids(filter(r.machines, (*machine).exists))
@@ -126,7 +130,7 @@ func (r *run) begin(c Command) *command {
 	}
 	for _, g := range r.groups {
 		if g.alias == c.Group {
-			own.group = g // the latest life
+			own.group = g // the last match is the newest group of that name
 		}
 	}
 	switch c.Verb {
@@ -147,7 +151,7 @@ func (r *run) begin(c Command) *command {
 	return own
 }
 
-// execute runs a command to its end, or interrupts it after some time, and checks the result.
+// execute runs a command and checks its result. If interruption is not 0, it cancels the command after that time.
 func (r *run) execute(c *command, interruption time.Duration) (err error) {
 	limit, cause := commandLimit, errEndless
 	if interruption > 0 {

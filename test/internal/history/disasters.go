@@ -8,10 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These operations follow the runbook after a disaster in a [Directed] system. Clients go on.
+// The operations in this file follow the runbook after a disaster in a [Directed] system, while the clients keep
+// running.
 
-// The last copies are kept. If machines that were given up in a recovery start again, they keep the
-// acknowledged writes that the recovered group lacks, until an operator empties them.
+// lastCopiesAreKept requires that machines which a forced recovery has excluded keep their data if they start again.
+// They may have the only copies of acknowledged writes, so only an operator may wipe them.
 const lastCopiesAreKept = "the last copies are kept"
 
 // loseMajority destroys most or all voters of a group. A survivor may have missed writes, or even
@@ -77,7 +78,7 @@ func (r *run) lastStates(groups []*group) map[*group][]int {
 	return states
 }
 
-// rewind lets some groups go back in time, until end is called.
+// allowDataLoss tells the checkers that the groups may lose acknowledged writes, until end is called.
 func (r *run) rewind(groups []*group) (end func()) {
 	var calls []*call
 	for _, g := range groups {
@@ -90,10 +91,11 @@ func (r *run) rewind(groups []*group) (end func()) {
 	}
 }
 
-// recoverSurvivors returns those of some groups that it has recovered.
+// recoverSurvivors forces a recovery on all remaining machines, and returns the groups in hit that it has recovered.
 func (r *run) recoverSurvivors(hit []*group) []*group {
 	survivors := filter(r.machines, (*machine).exists)
-	// One that has begun to copy a group may have the longest log, and too old a program to run it.
+	// A machine that has begun to copy a group may have the longest log, but a program that is too old to run the
+	// group.
 	outdated := filter(survivors, func(m *machine) bool {
 		return slices.ContainsFunc(hit, func(g *group) bool {
 			return g.conf.Version > m.Version && (g.lists(m.ID) || r.system.Holds(m.ID, g.name))
@@ -130,7 +132,7 @@ func (r *run) discardPassedOver(recovered []*group) {
 			h, holds := m.holdings[g]
 			_, member := latest.Peer(m.ID)
 			if r.Excuse(checkers.OtherSide, holds && !member && h.conf.Recovery != latest.Recovery) {
-				delete(r.states, replica{m.ID, g.name}) // the operator has deleted it, and not the system
+				delete(r.states, replica{m.ID, g.name}) // the operator deletes this replica, so don't blame the system
 				_ = r.execute(r.begin(Command{Verb: Discard, From: m.ID, Replica: g.name}), 0)
 			}
 		}
@@ -144,10 +146,10 @@ func (r *run) retireGone() {
 	}
 }
 
-// drainAside does not wait until the command is done.
+// drainAside starts a drain or a retirement in the background.
 func (r *run) drainAside(v Verb, m *machine) {
 	c := r.begin(Command{Verb: v, From: m.ID})
-	r.spawn(func() { _ = r.execute(c, 0) }) // it is checked there
+	r.spawn(func() { _ = r.execute(c, 0) }) // execute checks the result
 }
 
 // replaceLostGroup deletes a group without a survivor, and restores it if there is a backup.
@@ -164,10 +166,10 @@ func (r *run) replaceLostGroup(g *group, d dice) {
 	r.insist(c, 1, d)
 }
 
-// returnGivenUp starts machines that were taken for lost, and stops them for good after a while.
+// returnGivenUp restarts the machines that were believed lost, checks lastCopiesAreKept, and stops them again.
 func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
 	now := r.lastStates(recovered)
-	r.Excuse(checkers.OldMajority, true) // so it may serve those groups meanwhile
+	r.Excuse(checkers.OldMajority, true) // the old majority may serve those groups meanwhile
 	defer r.rewind(recovered)()
 	for _, m := range lost {
 		r.boot(m)
@@ -185,8 +187,8 @@ func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*gro
 	}
 }
 
-// loseDirectory founds a new directory, on machines that have all their groups. Applications create
-// the tenants that they expect.
+// loseDirectory wipes the directory group on all machines, which keep their other groups, and bootstraps a new one.
+// Before the operator adopts the existing groups, applications try to create the tenants that they expect.
 func (r *run) loseDirectory(d dice) bool {
 	if !r.settle() {
 		return false

@@ -8,16 +8,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Whether a disk may be destroyed is decided by the configurations that members store, and by what
-// the history has done to the machines. No verdict of the system is asked.
+// This file decides whether a disk may be destroyed. It uses only the configurations that members store, and the
+// faults that the history has injected, but never the system's own health verdict.
 
-// holding is what a machine stored of a group, when it last ran.
+// holding is the state of a machine's replica of a group when the machine last ran.
 type holding struct {
-	conf   raft.Configuration // it may not be committed
+	conf   raft.Configuration // may be uncommitted
 	failed bool
 }
 
-// observe notes what the machines that run store, and which of that is committed.
+// observe records the configuration of each replica on the running machines, and which configurations are committed.
 func (r *run) observe() {
 	for _, m := range filter(r.machines, func(m *machine) bool { return m.up }) {
 		m.holdings = map[*group]holding{}
@@ -42,7 +42,8 @@ func (r *run) withDirectory(groups []*group) []*group {
 	return append(slices.Clone(groups), r.directory)
 }
 
-// newer orders the configurations of a group. A recovery may go back to an earlier index.
+// newer reports whether a is a later configuration of a group than b. It compares recoveries first, because a forced
+// recovery may go back to an earlier index.
 func newer(a, b *raft.Configuration) bool {
 	if a.Recovery != b.Recovery {
 		return b.Recovery.Less(a.Recovery)
@@ -50,7 +51,8 @@ func newer(a, b *raft.Configuration) bool {
 	return a.Index > b.Index
 }
 
-// inForce returns the configurations by which a group may have to elect its next leader.
+// possibleConfigs returns the configurations under which a group may have to elect its next leader: the committed
+// configuration, and any newer one that a machine stores.
 func (r *run) inForce(g *group) []raft.Configuration {
 	list := []raft.Configuration{g.conf}
 	for _, m := range filter(r.machines, (*machine).exists) {
@@ -61,21 +63,21 @@ func (r *run) inForce(g *group) []raft.Configuration {
 	return list
 }
 
-// vote is the right of one directory to vote in a group.
+// vote identifies one incarnation of a replica, that is one data directory that may vote in a group.
 type vote struct {
 	replica
 	incarnation uint64
 }
 
-// hasVote reports whether a voter has the data that a configuration counts on.
+// hasVote reports whether a voter has not failed, and still has the data of the incarnation that c records.
 func (r *run) hasVote(g *group, c *raft.Configuration, p raft.Peer) bool {
 	m, v := r.machine(p.ID), vote{replica{p.ID, g.name}, c.Incarnation(p.ID)}
 	h, holds := m.holdings[g]
 	return !m.gone && holds && !h.failed && v.incarnation != 0 && !r.lostVotes[v]
 }
 
-// bears reports whether a group keeps a majority of voters with their data without some machines.
-// With running, those voters must also run where the group looks for them.
+// keepsMajority reports whether a group has a majority of voters with their data even without the victims. If running
+// is true, those voters must also be running and reachable.
 func (r *run) bears(g *group, running bool, victims []*machine) bool {
 	for _, c := range r.inForce(g) {
 		stays := func(p raft.Peer) bool {
@@ -92,7 +94,7 @@ func (r *run) bears(g *group, running bool, victims []*machine) bool {
 	return true
 }
 
-// frail returns a group that can't do without some machines, or nil.
+// endangeredGroup returns a group that can't afford to lose the victims, or nil.
 func (r *run) frail(running bool, victims ...*machine) *group {
 	r.observe()
 	for _, g := range r.withDirectory(r.groups) {
@@ -108,8 +110,8 @@ func (r *run) frail(running bool, victims ...*machine) *group {
 	return nil
 }
 
-// mayHarm waits a while for the first moment at which every group can do without some machines for
-// good. A system that needs commands also needs a leader for them.
+// awaitSafeToLose waits until every group can afford to lose the victims permanently, and reports whether that
+// happened within verdictDelay. Unless the system is [Directed], the remaining majority must also be running.
 func (r *run) mayHarm(victims ...*machine) bool {
 	safe := func() bool {
 		return (r.Directed || time.Since(r.harmed) >= lateness) && r.frail(!r.Directed, victims...) == nil
@@ -131,12 +133,12 @@ func (r *run) wipe(m *machine) {
 	}
 	r.system.Wipe(m.ID)
 	m.wiped, m.mayRevert, m.holdings = true, false, nil
-	if r.Directed { // it is a new process
+	if r.Directed { // a wiped machine counts as a new process
 		m.drained, m.retiredForSure, m.reopenedUntil = false, false, time.Now()
 	}
 }
 
-// Excuse returns applies, and counts if it is true that the history has used the excuse.
+// Excuse returns applies. If that is true, it records in Counts that the history has used the excuse.
 func (r *run) Excuse(e checkers.Excuse, applies bool) bool {
 	if applies {
 		r.Counts["excused: "+e.String()] = 1

@@ -9,16 +9,20 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Ledger is the state of a group of a [Directed] system. Some items set an alarm, and each item and
-// each alarm is an event of a feed. It trusts that Ring is called only when that is due.
+// Ledger is the state of a group of a [Directed] system. Some items set an alarm, and each item and each fired alarm
+// is an event of a feed. Ring does not check that an alarm is due, so that the checkers see early calls.
 type Ledger struct {
-	Items   []int               `codec:",small"`
-	Pending []Event             `codec:",small"` // the items whose alarms have yet to ring, the earliest first
-	Rung    []int               `codec:",small"`
-	Sums    typed.Map[int, int] // of the items, by their remainder; see check_atomic.go
-	Race    int                 // the latest Spoiler.Race
-	Last    [2]Event            // of each key
-	Events  typed.Log[Event]
+	Items []int `codec:",small"`
+	// Pending are the items whose alarms have not fired yet, the earliest first.
+	Pending []Event `codec:",small"`
+	Rung    []int   `codec:",small"`
+	// Sums has the sums of the items by their remainder modulo buckets; see check_atomic.go.
+	Sums typed.Map[int, int]
+	// Race is the latest Spoiler.Race.
+	Race int
+	// Last has the latest event of each key.
+	Last   [2]Event
+	Events typed.Log[Event]
 }
 
 // The keys of events.
@@ -31,25 +35,28 @@ var keys = [...]string{added: "added", rung: "rung"}
 
 // Event is an item that was added, or whose alarm has rung.
 type Event struct {
-	Item   int
-	Due    time.Time // of the item's alarm
-	Items  int       // how many the ledger has
-	Number int       // among the events of all keys
-	// ID depends on all events up to this one. Prev has those of the last events of each key.
+	Item int
+	// Due is the time of the item's alarm, or zero if it has none.
+	Due time.Time
+	// Items is the number of items in the ledger at this event.
+	Items int
+	// Number is the event's position among the events of all keys, from 1.
+	Number int
+	// ID is a hash of all events up to this one. Prev has the ID of the previous event of each key.
 	ID   uint64
 	Prev [2]uint64
 	// After is the ID of the event just before.
 	After uint64
 }
 
-// The log of a ledger has room for so many events at least, and for few more.
+// A ledger's feed keeps at least keptEvents events, and only a few more.
 const (
 	keptEvents    = 8
 	maxEventBytes = 180
 )
 
-// delayOf returns how long after it was added the alarm of an item is due; 0: it has none. Some
-// outlast the replacement of a voter.
+// delayOf returns how long after it was added an item's alarm is due, or 0 if the item has no alarm. Some delays are
+// longer than it takes to replace a voter.
 func delayOf(item int) time.Duration {
 	if item%5 != 0 {
 		return 0
@@ -72,7 +79,7 @@ func (l *Ledger) Add(e raft.Entry, item int) ([]int, error) {
 	return l.Items, nil
 }
 
-// Next and Ring are the alarm.
+// Next returns when the next alarm is due, or the zero time if no alarm is pending.
 func (l *Ledger) Next() time.Time {
 	if len(l.Pending) == 0 {
 		return time.Time{}
@@ -80,7 +87,7 @@ func (l *Ledger) Next() time.Time {
 	return l.Pending[0].Due
 }
 
-// Ring takes the first alarm. If there is none, the last one rings again.
+// Ring fires the first pending alarm. If there is none, it fires the last alarm again, which the checkers detect.
 func (l *Ledger) Ring(e raft.Entry) {
 	event := l.Last[rung]
 	if len(l.Pending) > 0 {
@@ -104,12 +111,12 @@ func latest(last [2]Event) Event {
 	return slices.MaxFunc(last[:], func(a, b Event) int { return cmp.Compare(a.Number, b.Number) })
 }
 
-// Tail is what a reader needs to begin, and a checker to end.
+// Tail describes the end of a ledger's feed. Readers start from it, and the final checks compare with it.
 type Tail struct {
 	Cursor typed.Cursor
 	Last   [2]Event
 	Rung   []int
 }
 
-// Tail is a query.
+// Tail is a query that returns the end of the feed.
 func (l *Ledger) Tail(struct{}) (Tail, error) { return Tail{l.Events.End(), l.Last, l.Rung}, nil }

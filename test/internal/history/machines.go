@@ -32,7 +32,7 @@ func (r *run) add(zone string, d dice) {
 	r.boot(m)
 }
 
-// address returns an address that no machine has. With an autopilot it may have been another's.
+// address returns an address that no machine has. In an unattended system, another machine may have had it before.
 func (r *run) address(d dice) string {
 	if d.oneIn(2) && r.Unattended && len(r.vacated) > 0 {
 		addr := r.vacated[0]
@@ -61,7 +61,7 @@ func (r *run) boot(m *machine) {
 	var err error
 	r.unlocked(func() { err = r.system.Boot(m.Machine) })
 	r.checkRuns(m, err)
-	if r.Directed && r.directory != nil && !m.gone { // it may not know yet what it has missed
+	if r.Directed && r.directory != nil && !m.gone { // read at once, while the machine may not know what it has missed
 		r.askAll(pick(r.choices, []kind{read, staleRead}), []*machine{m}, names...)
 	}
 }
@@ -80,7 +80,7 @@ func (r *run) halt(m *machine, graceful bool) {
 	maps.DeleteFunc(r.states, func(at replica, _ *state) bool { return at.id == m.ID })
 }
 
-// scrap ends a machine for good.
+// decommission stops a machine permanently.
 func (r *run) scrap(m *machine, graceful bool) {
 	r.halt(m, graceful)
 	r.logf("%s is gone for good", m.ID)

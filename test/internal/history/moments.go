@@ -7,15 +7,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These operations of a [Directed] system aim at moments that chance would rarely hit.
+// The operations in this file inject faults into a [Directed] system at moments that random timing would rarely hit.
 
 // change is a committed change of a group's members.
 type change struct {
 	group  *group
-	voters bool // it has completed a change of the voters
+	voters bool // true if the entry has completed a change of the voters
 }
 
-// strikeMove makes replicas move, and strikes at the very moment when a group commits a step.
+// strikeMove makes replicas move, and injects a fault at the moment when a group commits a step of a move.
 func (r *run) strikeMove(d dice) bool {
 	g, m := r.aim(d)
 	if g == nil {
@@ -49,7 +49,8 @@ func (r *run) strikeMove(d dice) bool {
 	}
 }
 
-// comeBack lets a voter be replaced. It returns with its old replica when its successor is drained.
+// comeBack halts a voter until it is replaced. It then drains the successor, and restarts the voter with its old
+// replica.
 func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	before := g.conf.Voters
 	r.halt(m, false)
@@ -63,7 +64,8 @@ func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	return true
 }
 
-// strike kills or cuts off those who matter to a group, and often deletes it at the same time.
+// strike kills or cuts off a group's leader, its followers or the directory group's leader, and often deletes the
+// group at the same time.
 func (r *run) strike(g *group, d dice) {
 	r.target = g
 	leader, planner := r.leaderOf(g), r.leaderOf(r.directory)
@@ -84,7 +86,7 @@ func (r *run) strike(g *group, d dice) {
 	}
 }
 
-// missReuse keeps a voter away while the name of its group goes to another customer.
+// missReuse keeps a voter down or cut off while its group is deleted, and a new group is created with the same name.
 func (r *run) missReuse(d dice) bool {
 	g, m := r.aim(d)
 	if g == nil || !m.runs() {
@@ -106,8 +108,8 @@ func (r *run) missReuse(d dice) bool {
 	return true
 }
 
-// strandMajority cuts most voters of a group off from the directory until they count as dead, and
-// deletes the group. They are drained, or repair would suspect a partition.
+// strandMajority cuts most voters of a group off from the directory group until they count as dead, and deletes the
+// group. It also drains those voters, because repair would otherwise suspect a partition.
 func (r *run) strandMajority(d dice) bool {
 	if !r.settle() {
 		return false
@@ -115,7 +117,7 @@ func (r *run) strandMajority(d dice) bool {
 	for len(filter(r.machines, (*machine).serves)) < r.Voters+2 {
 		r.add(pick(d, zones), d)
 	}
-	r.pause(DeadAfter + lateness) // so that they get replicas
+	r.pause(DeadAfter + lateness) // so that the new machines get replicas
 	r.observe()
 	for _, g := range r.live() {
 		for _, spared := range g.conf.Voters {
@@ -161,7 +163,7 @@ func (r *run) pauseRepair(d dice) bool {
 	return r.insist(Command{Verb: Pause}, 1, d)
 }
 
-// leaderOf returns the machine that leads a group or the directory, or nil.
+// leaderOf returns the machine that leads g, which may be the directory group. It returns nil if there is no leader.
 func (r *run) leaderOf(g *group) *machine {
 	if n := r.leader(g); n != nil {
 		return r.machine(n.Status().ID)
@@ -169,7 +171,7 @@ func (r *run) leaderOf(g *group) *machine {
 	return nil
 }
 
-// noteChange tells an operation that waits for one.
+// noteChange sends a committed membership change to strikeMove, if that is waiting for one.
 func (r *run) noteChange(g *group, before *raft.Configuration) {
 	same := func(a, b raft.Peer) bool { return a.ID == b.ID }
 	voters := !g.conf.Joint() &&

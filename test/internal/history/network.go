@@ -69,7 +69,7 @@ func (r *run) split(d dice) bool {
 	return true
 }
 
-// cutOneWay lets a machine only hear, or only be heard, or cuts links by chance.
+// cutOneWay cuts all outgoing or all incoming links of a machine, or random links in one direction.
 func (r *run) cutOneWay(d dice) bool {
 	_, m := r.aim(d)
 	r.cutLinks(d, pick(d, []func(from, to *machine) bool{
@@ -90,7 +90,7 @@ func (r *run) garble(d dice) bool {
 	return true
 }
 
-// freeze holds up the messages and the state machines of a machine, as if it were paused.
+// freeze delays a machine's messages and blocks its state machines, as if the process were paused.
 func (r *run) freeze(d dice) bool {
 	_, m := r.aim(d)
 	if m == nil || !m.runs() {
@@ -107,13 +107,12 @@ func (r *run) freeze(d dice) bool {
 	})
 	r.pause(late / 2)
 	r.healLinks()
-	m.changed = m.changed.Add(late) // the last message is on its way for so long
+	m.changed = m.changed.Add(late) // the last delayed message is in flight for that long
 	return true
 }
 
-// cutOneLink fails a single link of a healthy cluster, by preference one between two leaders, or
-// between the directory's leader and a new machine. That must cost no machine any group, not even
-// one that joins meanwhile.
+// cutOneLink cuts a single link of a healthy cluster, preferably between two leaders, or between the directory group's
+// leader and a new machine. Every machine must still serve every group, even a machine that joins meanwhile.
 func (r *run) cutOneLink(d dice) bool {
 	if !r.settle() {
 		return false

@@ -11,8 +11,9 @@ import (
 
 // operation is one thing that happens to a deployment. play reports whether it was possible.
 type operation struct {
-	name                           string
-	attended, unattended, directed int // how often it is drawn
+	name string
+	// These are the weights with which the operation is drawn for each kind of system.
+	attended, unattended, directed int
 	play                           func(*run, dice) bool
 }
 
@@ -62,7 +63,7 @@ var operations = []operation{
 
 const (
 	operationsPerHistory = 20
-	kindsPerHistory      = 4 // of a Directed system; each is played twice
+	kindsPerHistory      = 4 // for a Directed system; each kind is played twice
 	maxMachines          = 7 // at a time
 	maxGroups            = 4
 )
@@ -87,12 +88,12 @@ func (o operation) weight(t Traits) int {
 	return o.attended
 }
 
-// draw returns the operations of a history. Each history leaves some kinds out, so that the others
-// meet more often.
+// draw returns the random operations of a history. Each history leaves some kinds out, so that the other kinds
+// interact more often.
 func draw(d dice, t Traits) (list []operation) {
 	urn := []operation{operations[0]}
 	for _, o := range operations {
-		if o.attended > 0 && !d.oneIn(4) { // no draw for those that only a Directed system has
+		if o.attended > 0 && !d.oneIn(4) { // skip the kinds that only a Directed system has, without using d
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight(t))...)
 		}
 	}
@@ -102,8 +103,8 @@ func draw(d dice, t Traits) (list []operation) {
 	return list
 }
 
-// drawFew is draw for a [Directed] system, which has so many kinds that a history takes only a few.
-// Consecutive seeds take the kinds in turn as their first one, so none stays out for long.
+// drawFew is like draw for a [Directed] system, which has so many kinds of operations that a history uses only a few.
+// Consecutive seeds cycle through the kinds for their first choice, so that every kind is played regularly.
 func drawFew(seed uint64, d dice, only []string) (list []operation) {
 	var urn []operation
 	for _, o := range operations {
@@ -142,7 +143,7 @@ func (r *run) replaceMachine(d dice) bool {
 		}
 		return true
 	}
-	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0) // it is checked there
+	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0) // execute checks the result
 	if old.drained && d.oneIn(2) {
 		r.scrap(old, true)
 	}
@@ -246,8 +247,8 @@ func (r *run) loseDisk(d dice) bool {
 	return true
 }
 
-// readdress restarts machines at other addresses. Autopilots take any number of them at once. A
-// rebalance needs a leader, so there it is one.
+// readdress restarts machines at other addresses. Autopilots can handle any number of moves at once. Other systems
+// move only one machine, because a rebalance needs a leader.
 func (r *run) readdress(d dice) bool {
 	movers := filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up })
 	if len(movers) == 0 {
@@ -298,7 +299,7 @@ func (r *run) install(m *machine, version uint32) {
 	r.boot(m)
 }
 
-// switchOff does what "done" allows after a drain.
+// switchOff permanently stops a machine whose drain has succeeded, which must be safe.
 func (r *run) switchOff(d dice) bool {
 	m := pick(d, filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }))
 	if m != nil {
@@ -307,8 +308,8 @@ func (r *run) switchOff(d dice) bool {
 	return m != nil
 }
 
-// create founds a group, if possible under the name of a deleted one. No fault happens until all
-// first voters have their votes.
+// create bootstraps a group, if possible under the name of a deleted group. No fault happens until all initial voters
+// count toward the quorum.
 func (r *run) create(d dice) bool {
 	name := r.freeName()
 	founders := filter(r.machines,
@@ -318,7 +319,7 @@ func (r *run) create(d dice) bool {
 	}
 	d.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
 	founders = founders[:3]
-	// A process from which a replica has moved away must know of the deletion.
+	// If a replica of this name has left one of the machines, repeat the deletion, so that this machine learns of it.
 	if slices.ContainsFunc(founders, func(m *machine) bool { return r.left[replica{m.ID, name}] }) &&
 		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
 		return false

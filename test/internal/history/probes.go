@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The probe is true. These operators of a [Directed] system know nothing but the readiness probes.
-// They take one machine after the other away, as soon as all are ready. That must cost no group its
-// majority, and must not take for ever.
+// probeIsTrue is the checker for the readiness probe of a [Directed] system. The operations in this file rely only on
+// that probe: they take one machine after the other down, as soon as all are ready. No group may lose its majority,
+// and all machines must become ready in time.
 const probeIsTrue = "the probe is true"
 
 // awaitProbes returns at the first moment when all machines are ready.
@@ -27,7 +27,8 @@ func (r *run) awaitProbes() bool {
 	return false
 }
 
-// roll does something to each machine in turn, and reports whether it got through.
+// roll calls do for each machine in random order, each time after all machines are ready. It reports whether it
+// finished.
 func (r *run) roll(d dice, do func(*machine)) bool {
 	all := filter(r.machines, (*machine).serves)
 	d.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -55,7 +56,7 @@ func (r *run) replaceByProbe(d dice) bool {
 	})
 }
 
-// upgradeByProbe restarts each machine with the new version. All sound groups must get that.
+// upgradeByProbe restarts each machine with the new version, and checks that all unbroken groups reach that version.
 func (r *run) upgradeByProbe(d dice) bool {
 	if r.broken == nil && !r.settle() || !r.roll(d, func(m *machine) { r.install(m, newVersion) }) {
 		return false

@@ -19,7 +19,7 @@ type state struct {
 	replica
 	run     *run
 	started time.Time
-	of      *group // nil until it has applied a configuration
+	of      *group // nil until the replica has applied a configuration
 }
 
 // StateMachine implements [Program].
@@ -127,7 +127,8 @@ func summary(c raft.Configuration) string {
 	return fmt.Sprintf("version %d, %v", c.Version, c)
 }
 
-// keepWriting is the clients. They leave each group alone often enough for it to fall asleep.
+// keepWriting runs the clients of a system that is not [Directed]. They leave each group idle often enough for it to
+// become quiescent.
 func (r *run) keepWriting(ctx context.Context, d dice) {
 	for ; ctx.Err() == nil; r.pause(d.upTo(2 * time.Second)) {
 		r.checkDeletionsLast()
@@ -140,7 +141,7 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 			n = r.leader(g)
 		}
 		if n != nil {
-			r.spawn(func() { _ = r.write(g, n) }) // it is noted there
+			r.spawn(func() { _ = r.write(g, n) }) // write records the outcome
 		}
 	}
 }

@@ -15,16 +15,19 @@ import (
 
 // Result is what happened in a history.
 type Result struct {
-	Lines    []string       // operations, results of commands and changes of members, with their times
-	Failures []Failure      // at most one for each checker
-	Counts   map[string]int // of the operations that took place, and of what was checked
+	// Lines logs the operations, the results of commands and the membership changes, with their times.
+	Lines []string
+	// Failures has at most one failure for each checker.
+	Failures []Failure
+	// Counts says how often each operation took place, and how often each condition was checked.
+	Counts map[string]int
 }
 
-// Failure is a promise that was broken.
+// Failure is a violation that a checker has found.
 type Failure struct{ Checker, Text string }
 
-// lateness is how long the verdict on health may be wrong after a fault or a recovery: 9 election
-// timeouts and some round trips, by docs/ASSUMPTIONS.md.
+// verdictDelay is how long the health verdict may be wrong after a fault or a recovery. According to
+// docs/ASSUMPTIONS.md, that is 9 election timeouts and some round trips.
 const lateness = 10 * time.Second
 
 // run is one history in progress. Every goroutine holds mu, except while it waits.
@@ -35,46 +38,62 @@ type run struct {
 	system System
 	began  time.Time
 
-	// These are for a [Directed] system.
+	// The fields from here to effects are used only for a [Directed] system.
 	directed  Directed
 	directory *group
-	byID      map[raft.GroupID]*group // also those that have no name yet, or never get one
-	judge     judge
-	latest    time.Duration  // see now
-	choices   dice           // of the clients
-	arrived   map[int]*group // where each item was applied
-	owed      []Command      // they have failed, and must be repeated
-	backups   []*call
-	moved     time.Time   // when the members of a group last changed
-	changes   chan change // see strikeMove
-	target    *group      // see aim
-	victim    *machine
-	settling  bool    // the groups need not be spread over the zones
-	paused    bool    // repair may be
-	failing   replica // it panics at its next command
-	panicked  map[replica]bool
-	broken    *group // all its members panic at the item poison
-	poison    int
-	hangs     bool // they first hang, until they are stopped or the group is no longer broken
+	// byID has all groups by group ID, including those that have no name yet, or never get one.
+	byID  map[raft.GroupID]*group
+	judge judge
+	// latest is the last time that now has returned.
+	latest time.Duration
+	// choices makes the clients' random choices.
+	choices dice
+	// arrived has the group in which each item was applied.
+	arrived map[int]*group
+	// commandsToRetry are the commands for names that have failed, and must be repeated.
+	owed    []Command
+	backups []*call
+	// moved is the time of the last membership change of any group.
+	moved time.Time
+	// changes passes committed membership changes to strikeMove.
+	changes chan change
+	// target and victim are the group and the voter that faults currently focus on; see pickTarget.
+	target *group
+	victim *machine
+	// settling is true during settle, when the groups need not be spread over the zones.
+	settling bool
+	// paused is true if repair may be paused.
+	paused bool
+	// failing is the replica that will panic at its next command.
+	failing  replica
+	panicked map[replica]bool
+	// broken is the group whose members all panic when they apply the item poison, or nil.
+	broken *group
+	poison int
+	// hangs makes those members hang before they panic, until they are stopped or the group is no longer broken.
+	hangs bool
 
-	receiver         dice
-	delivered, rings map[uint64]bool // by the ids of events
+	receiver dice
+	// delivered and rings have the IDs of the events that were delivered, and of the alarm events that were seen.
+	delivered, rings map[uint64]bool
 	effects          effects
 
-	machines  []*machine
-	groups    []*group // also the deleted ones
-	states    map[replica]*state
-	left      map[replica]bool // the system has deleted it at some time
-	addresses int              // how many were given out
+	machines []*machine
+	groups   []*group // including deleted groups
+	states   map[replica]*state
+	// left has the replicas that the system has ever deleted.
+	left map[replica]bool
+	// addresses is the number of addresses that were assigned.
+	addresses int
 	badLinks  bool
-	flawed    map[[2]*machine]transport.Link // the links that are not sound
+	flawed    map[[2]*machine]transport.Link // the links that have faults
 	lostVotes map[vote]bool
-	vacated   []string // addresses that may be given out again
+	vacated   []string // addresses that may be reused
 
-	commands   []*command // that run
+	commands   []*command // the commands in progress
 	background sync.WaitGroup
-	// These are when the last operation began, when a machine last changed, when one was last harmed
-	// for good, and when the last request of the commands that have ended arrives.
+	// operated is when the last operation began, disturbed when a machine last changed, and harmed when the loss of a
+	// machine or a disk was last allowed. busyUntil is when the last delayed request of the finished commands arrives.
 	operated, disturbed, harmed, busyUntil time.Time
 }
 
@@ -83,48 +102,65 @@ type replica struct {
 	group raft.GroupID
 }
 
-// machine is the truth about a machine.
+// machine is the real state of a machine, which the system under test may not know.
 type machine struct {
 	Machine
 	up, cut, gone bool
-	wiped         bool      // ever
-	changed       time.Time // when it last booted, halted, was cut off or reconnected
+	// wiped is true if the machine's disk was ever wiped.
+	wiped bool
+	// changed is when the machine last booted, halted, was cut off or was reconnected.
+	changed time.Time
 
 	frozenUntil time.Time
-	troubled    bool // it is down, or its links may be
-	holdings    map[*group]holding
+	// troubled is true if the machine is down, or its links may have faults.
+	troubled bool
+	holdings map[*group]holding
 
-	closed, retired bool      // a command to that end was given, whatever came of it
-	drained         bool      // that command is done, and none has been given that ends the drain
-	retiredForSure  bool      // a retirement is done
-	reopenedUntil   time.Time // a command that ends its drain may take effect until then
+	// closed is true once a drain or a retirement was requested, and retired once a retirement was, whatever the
+	// outcome.
+	closed, retired bool
+	// drained is true if a drain has succeeded, and no command that ends the drain has been given since.
+	drained bool
+	// retiredForSure is true once a retirement has succeeded.
+	retiredForSure bool
+	// reopenedUntil is the latest time at which a command that ends the machine's drain may take effect.
+	reopenedUntil time.Time
 
-	upgraded  bool // ever
-	mayRevert bool // see check_runs.go
+	// upgraded is true if the machine has ever run the new version.
+	upgraded bool
+	// mayRevert is true while the machine can safely be rolled back to the old version; see trackUpgrades.
+	mayRevert bool
 }
 
-// group is the truth about one life of a group.
+// group is the real state of a group with one life ID. A group that is deleted and created again gets a new value.
 type group struct {
 	name raft.GroupID
-	// alias is the name that commands and clients use. Only in a [Directed] system is it another.
+	// alias is the name that commands and clients use. It differs from name only in a [Directed] system.
 	alias raft.GroupID
-	tag   string             // begins each of its commands
-	conf  raft.Configuration // the newest that is committed
+	// tag is the prefix of each of the group's commands.
+	tag string
+	// conf is the newest committed configuration.
+	conf raft.Configuration
 
-	// doomed: a command to delete it was given. In a [Directed] system, no write has shown since then,
-	// or since its founding, restore or recovery, that it has a name.
-	doomed  bool
-	deleted bool // that command is done
-	missed  bool // most of its voters were retired, and out of reach then
+	// doomed is true once a deletion of the group was requested. In a [Directed] system, it is also true after a
+	// bootstrap, a restore or a recovery, and it is cleared when a write shows that the group has a name.
+	doomed bool
+	// deleted is true once the deletion has succeeded.
+	deleted bool
+	// missed is true if the group may have missed its deletion, because most voters were retired and unreachable.
+	missed bool
 
-	writes         int
-	acknowledged   []string
-	refused        []string  // they had the outcome raft.NotAppended
-	undecidedSince time.Time // a configuration was seen that was not committed; see noteUndecided
+	writes       int
+	acknowledged []string
+	// refused are the commands that had the outcome raft.NotAppended.
+	refused []string
+	// undecidedSince is the start of the operation during which an uncommitted configuration appeared, or zero; see
+	// noteUndecided.
+	undecidedSince time.Time
 }
 
-// Play plays the history of a seed on the system that open returns. Call it in virtual time. For a
-// [Directed] system, only may name the operations to draw from.
+// Play plays the history of a seed on the system that open returns. Call it in virtual time. For a [Directed] system,
+// the parameter only can restrict the operations to those with the given names.
 func Play(seed uint64, open func(Program) System, only ...string) Result {
 	r := newRun(seed, open)
 	r.mu.Lock()
@@ -149,17 +185,17 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 			break
 		}
 		r.noteUndecided()
-		own := newDice(seed, 2+uint64(i)) // so that one that is left out does not shift the others
+		own := newDice(seed, 2+uint64(i)) // a separate stream, so that a skipped operation does not change the others
 		if r.logf("-- %s", o.name); o.play(r, own) {
 			r.Counts[o.name]++
 		}
 		if len(r.commands) > 0 && !own.oneIn(3) {
-			r.pause(own.upTo(1500 * time.Millisecond)) // the next operation meets the command
+			r.pause(own.upTo(1500 * time.Millisecond)) // so that the next operation overlaps with the command
 			continue
 		}
 		r.pause(own.pause())
 		r.checkObstacleIsNamed()
-		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) { // or most of the time has no quorums
+		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) { // otherwise groups would mostly have no quorum
 			r.bringBack(own)
 		}
 		r.repeatOwed(own)
@@ -183,7 +219,7 @@ func newRun(seed uint64, open func(Program) System) *run {
 	return r
 }
 
-// finish ends the faults, and checks the end.
+// finish ends the faults, and runs the final checks.
 func (r *run) finish(stopWriting func()) Result {
 	if !r.Directed || len(r.Failures) == 0 {
 		r.checkEverythingEnds()
@@ -282,7 +318,7 @@ func (g *group) lists(id raft.PeerID) bool {
 	return member
 }
 
-// member returns the member of this life of a group on a machine, or nil.
+// member returns a machine's member of g. It returns nil if there is none, or if the member has another life ID.
 func (r *run) member(m *machine, g *group) *node.Node {
 	if g == r.directory {
 		return r.directed.Directory(m.ID)
@@ -326,8 +362,8 @@ func (d dice) upTo(limit time.Duration) time.Duration {
 	return time.Duration(d.Int64N(limit.Milliseconds())) * time.Millisecond
 }
 
-// pause returns the time between two operations: they overlap, or the verdict has formed, or an
-// autopilot has taken a machine for dead.
+// pause returns a random time between two operations. It is short enough for them to overlap, or long enough for the
+// health verdict to settle, or long enough for an autopilot to declare a machine dead.
 func (d dice) pause() time.Duration {
 	return pick(d, []time.Duration{0, d.upTo(time.Second), d.upTo(time.Second),
 		d.upTo(5 * time.Second), lateness + d.upTo(3*time.Second), lateness + d.upTo(20*time.Second)})

@@ -12,7 +12,8 @@ import (
 // quietTime is longer than a [Directed] system pauses between two moves.
 const quietTime = 2 * DeadAfter
 
-// settle ends the faults of a [Directed] system, and reports whether its groups have become whole.
+// settle ends the faults of a [Directed] system, waits for its groups to be repaired, and reports whether the history
+// is still free of failures.
 func (r *run) settle() bool {
 	r.settling = true
 	defer func() { r.settling = false }()
@@ -28,9 +29,9 @@ func (r *run) resume() {
 	r.paused = false
 }
 
-// awaitMending repeats the commands for names that have failed. It waits until all groups are
-// whole, and no replica has moved for some time. The system must get there by itself, unless it
-// can't tell the machines that are gone from a partition.
+// awaitMending retries the failed commands for names, and waits until all groups are healthy and no replica has moved
+// for the duration quiet. The system must get there by itself. The operator retires the lost machines only if the
+// system can't tell them from a partition, or needs them for a deletion or a restore.
 func (r *run) awaitMending(quiet time.Duration) {
 	mended := func() bool {
 		for _, c := range slices.Clone(r.owed) {
@@ -61,7 +62,8 @@ func (r *run) awaitMending(quiet time.Duration) {
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
 }
 
-// likePartition reports whether several machines are a third of all, or a whole zone.
+// likePartition reports whether the silent machines look like a partition: there are several, and they are at least a
+// third of all machines, or a whole zone.
 func (r *run) likePartition(silent []*machine) bool {
 	serving := filter(r.machines, (*machine).serves)
 	wholeZone := func(zone string) bool {
@@ -71,7 +73,8 @@ func (r *run) likePartition(silent []*machine) bool {
 	return len(silent) > 1 && 2*len(silent) >= len(serving) || slices.ContainsFunc(zones, wholeZone)
 }
 
-// learnNames writes to the names whose groups are not known, unless they were said to have none.
+// learnNames writes to each name whose group is not known, to find that group. It skips a name whose last answer was
+// "no such group".
 func (r *run) learnNames() {
 	for _, name := range names {
 		record := r.judge.records[name]
@@ -82,7 +85,8 @@ func (r *run) learnNames() {
 	}
 }
 
-// directoryFlaw is flaw for the directory, and for names whose groups are not known.
+// directoryFlaw describes what is wrong with the directory group, or with a name whose group is not known. It returns
+// "" if nothing is.
 func (r *run) directoryFlaw() string {
 	g := r.directory
 	works := func(p raft.Peer) bool { return r.hasVote(g, &g.conf, p) }

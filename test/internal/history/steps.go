@@ -11,23 +11,23 @@ import (
 // up to it.
 type Stepped interface {
 	Directed
-	// CrashAt silences a machine at the very moment of a step, counted from 1 and from now. It then
-	// sends on the channel what that step was. With 0 it crashes nothing any more.
+	// CrashAt silences the victim at exactly the given step, where the next step is 1, and then sends a description of
+	// that step on the channel. Step 0 cancels the crash.
 	CrashAt(victim raft.PeerID, step int) <-chan string
 }
 
-// Crash is a history with one command, during which the directory's leader is killed.
+// Crash describes a history with one command, during which the directory group's leader is killed.
 type Crash struct {
 	Verb Verb // Create, Delete, or Drain for a move
 	Step int
-	// Own: the command goes through the leader, or drains it. Otherwise it is another machine's.
+	// Own is true if the command goes through that leader, or drains it. Otherwise it concerns another machine.
 	Own bool
-	// Returns: the leader is back before it is taken for dead. Otherwise it is gone for good.
+	// Returns is true if the leader restarts before it is declared dead. Otherwise it is lost permanently.
 	Returns bool
 }
 
-// PlayCrash plays a crash on six machines in three zones. The count "crashes" is 0 if the work had
-// fewer steps. Call it in virtual time.
+// PlayCrash plays a crash on six machines in three zones. The count "crashes" is 0 if the command took fewer than
+// c.Step steps. Call it in virtual time.
 func PlayCrash(c Crash, open func(Program) System) Result {
 	r := newRun(uint64(c.Step), open)
 	r.mu.Lock()
@@ -68,7 +68,7 @@ func (r *run) crash(c Crash, d dice) {
 	running := r.begin(command)
 	r.spawn(func() {
 		defer done()
-		_ = r.execute(running, 0) // it is checked there
+		_ = r.execute(running, 0) // execute checks the result
 		r.pause(aftermath)
 	})
 	var step string
@@ -92,5 +92,5 @@ func (r *run) crash(c Crash, d dice) {
 	r.pause(d.upTo(8 * time.Second))
 }
 
-// aftermath is for the steps that follow the return of a command.
+// aftermath is how long a crash may still happen after the command has returned, to cover the system's cleanup steps.
 const aftermath = 2 * time.Second

@@ -1,10 +1,10 @@
-// Package history tests what acts for an operator, as the simulator tests the protocol. From a seed
-// it draws a history: machines come, go, move and fail, and commands are given, interrupted and run
-// at once. It plays that on real members in virtual time, and checks what the manual promises.
+// Package history tests the automation that acts for an operator, as the simulator tests the protocol. From a seed it
+// generates a history: machines are added, removed and moved, and they fail, while commands are given, interrupted and
+// run concurrently. It plays that history on real members in virtual time, and checks the manual's guarantees.
 //
-// Three things are kept apart. The operations (listed in operations.go) know a [System] only by its
-// interface. Each checker (check_*.go) has one promise, and goes by what callers were told and what
-// the machines really do, never by a verdict of the system. The systems are in the tests.
+// The package has three separate parts. The operations (listed in operations.go) know a [System] only by its
+// interface. Each checker (check_*.go) checks one guarantee, using the answers that callers got and the machines' real
+// state, but never the system's own health verdict. The tests implement the systems.
 //
 // A seed fixes the operations and their pauses. It does not fix the order of goroutines or the
 // members' random timeouts, so a failure may need several runs to show again.
@@ -32,13 +32,13 @@ type System interface {
 
 	// Boot starts the process of a machine, with whatever its disk has.
 	Boot(Machine) error
-	// Halt ends a process, gracefully or without a word to the others.
+	// Halt stops a process, either gracefully or as in a crash.
 	Halt(id raft.PeerID, graceful bool)
 	// Wipe empties the disk of a halted machine.
 	Wipe(raft.PeerID)
-	// Found begins a group on machines that run.
+	// Found bootstraps a group on running machines.
 	Found(g raft.GroupID, voters []raft.PeerID) error
-	// Do carries out a command. nil means "done".
+	// Do runs a command, and returns nil if the command has completed.
 	Do(context.Context, Command) error
 
 	// Member returns the member of a group on a machine, or nil.
@@ -49,16 +49,18 @@ type System interface {
 	Obstacle(raft.PeerID) string
 }
 
-// Traits says which operations a system takes, and what it must arrive at.
+// Traits says which operations a system supports, and which state it must reach.
 type Traits struct {
-	// Unattended: there is one group, which every machine joins, and which mends itself. The only
-	// command is Drain. Otherwise there are several groups, and nothing changes without a command.
+	// Unattended means that there is one group, which every machine joins, and which repairs itself. The only command
+	// is Drain. If neither Unattended nor Directed is set, there are several groups, and nothing changes without a
+	// command.
 	Unattended bool
-	// Directed: the system is a [Directed] one.
+	// Directed means that the system implements [Directed].
 	Directed bool
-	// Atomic: the system is an [Atomic] one, and has that option in this history.
+	// Atomic means that the system implements [Atomic], and uses typed.Atomic in this history.
 	Atomic bool
-	Voters int // that each group should have
+	// Voters is the number of voters that each group should have.
+	Voters int
 }
 
 // Program is the application on the machines. A system must run it, so that the checkers see what
@@ -66,7 +68,7 @@ type Traits struct {
 type Program interface {
 	// StateMachine returns the state machine for a member that is about to start.
 	StateMachine(raft.PeerID, raft.GroupID) fsm.StateMachine
-	// Deleted is told when the system has deleted the data of a replica.
+	// Deleted is called when the system has deleted the data of a replica.
 	Deleted(raft.PeerID, raft.GroupID)
 	// Receive is where a [Directed] system delivers the feeds of its groups.
 	Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error
@@ -88,16 +90,16 @@ const (
 	Retire      Verb = "retire"
 	Rebalance   Verb = "rebalance"
 	Move        Verb = "move-replica"
-	Create      Verb = "create-group"     // through the machine From
-	Delete      Verb = "delete-group"     // likewise, in a [Directed] system
-	DeleteByAPI Verb = "Node.DeleteGroup" // on the member From
+	Create      Verb = "create-group"     // sent through the machine From
+	Delete      Verb = "delete-group"     // sent through the machine From in a [Directed] system
+	DeleteByAPI Verb = "Node.DeleteGroup" // called on the member From
 
 	// Only a [Directed] system takes these, through the machine From.
-	Restore Verb = "restore" // of the group with a name, whether it exists or not
+	Restore Verb = "restore" // restores the named group, whether it exists or not
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
-	Adopt   Verb = "adopt"       // all groups that the directory does not list
-	Discard Verb = "Host.Remove" // of the replica there
+	Adopt   Verb = "adopt"       // adopts all groups that the directory group does not list
+	Discard Verb = "Host.Remove" // removes Command.Replica from the machine From
 )
 
 // Command is what an operator asks for.
@@ -106,15 +108,15 @@ type Command struct {
 	Group    raft.GroupID
 	From, To raft.PeerID
 	Named    []raft.PeerID // the machines that the operator talks to
-	// Hesitation passes between the plan and its run.
+	// Hesitation is the delay between planning the command and running the plan.
 	Hesitation time.Duration
-	// Flaky: requests and answers get lost, and some requests arrive up to [MaxDelay] late.
+	// Flaky makes some requests and answers get lost, and some requests arrive up to [MaxDelay] late.
 	Flaky bool
-	Seed  uint64 // for those faults
+	Seed  uint64 // seeds the faults of Flaky
 
-	Replica raft.GroupID // the id of the group whose replica to discard
-	Backup  []byte       // to restore
-	source  *call        // that has returned it
+	Replica raft.GroupID // the group ID of the replica to discard
+	Backup  []byte       // the backup to restore
+	source  *call        // the call that returned Backup
 
 	// Hold makes a restore hold the group. Deliver makes the deletion of a [Directed] system wait for deliveries instead
 	// of discarding events. A command that has failed is repeated without them.

@@ -9,10 +9,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These operations of a [Directed] system are about its names. They overlap with each other, and
-// with any fault.
+// The operations in this file create, delete and restore the named groups of a [Directed] system. They overlap with
+// each other, and with any fault.
 
-// someName returns the name that the faults are aimed at, or now and then any.
+// someName usually returns the name of the group that the faults target, and sometimes a random name.
 func (r *run) someName(d dice) raft.GroupID {
 	if g, _ := r.aim(d); g != nil && !d.oneIn(4) {
 		return g.alias
@@ -28,7 +28,7 @@ func (r *run) giveAnywhere(c Command, d dice) bool {
 	return via != nil && r.give(c, d)
 }
 
-// insist gives a command on one machine after the other, and reports whether it is done.
+// retryCommand runs a command through random machines, up to tries times, and reports whether it succeeded.
 func (r *run) insist(c Command, tries int, d dice) bool {
 	for ; tries > 0 && r.anywhere(d) != nil; tries-- {
 		if c.From = r.anywhere(d).ID; r.execute(r.begin(c), 0) == nil {
@@ -57,7 +57,7 @@ func (r *run) createAndDelete(d dice) (given bool) {
 	return given
 }
 
-// reuseName gives a name to another customer.
+// reuseName deletes a group, and creates a new group with the same name.
 func (r *run) reuseName(d dice) bool { return r.reuse(r.someName(d), d) }
 
 func (r *run) reuse(name raft.GroupID, d dice) bool {
@@ -117,7 +117,7 @@ func (r *run) restoreBackup(d dice) bool {
 
 var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring}
 
-// beginByName notes what a command for a name may bring about from now on.
+// beginByName records the start of a command for a name, and the effects that it may have from now on.
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
 	c.call.source = c.source
@@ -131,7 +131,8 @@ func (r *run) beginByName(c *command) {
 	}
 }
 
-// endByName has every machine asked at once whether the command is done.
+// endByName records the end of a command for a name. It schedules a retry if the command has failed. Otherwise it
+// writes through every machine at once, to check that all of them see the command's effect.
 func (r *run) endByName(c *command, err error) {
 	for _, g := range c.ends {
 		g.missed = g.missed || !g.deleted && r.mostAreRetired(g)
@@ -159,14 +160,15 @@ func (r *run) mostAreRetired(g *group) bool {
 		func(c raft.Configuration) bool { return 2*len(filter(c.Voters, away)) > len(c.Voters) })
 }
 
-// repeatOwed gives the commands again that have failed, as the manual says.
+// retryFailedCommands starts the commands again that have failed, as the manual says.
 func (r *run) repeatOwed(d dice) {
 	for _, c := range slices.Clone(r.owed) {
 		r.giveAnywhere(c, d)
 	}
 }
 
-// tendSoundTenant backs up a group beside a broken one, and gives its name to another customer.
+// tendSoundTenant checks that a healthy group can be backed up, deleted and created again while another group is
+// broken.
 func (r *run) tendSoundTenant(d dice) bool {
 	g := pick(d, filter(r.live(), func(g *group) bool { return g != r.broken }))
 	if g == nil {

@@ -47,7 +47,7 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 	mux.HandleFunc("DELETE /group", func(w http.ResponseWriter, r *http.Request) {
 		service.Reply(w, "deleted", c.Delete(r.Context(), r.FormValue("group")))
 	})
-	// A session is only the first half of a key.
+	// The "session" is just a random prefix for the client's idempotency keys.
 	mux.HandleFunc("POST /session", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, rand.Text())
 	})

@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	ctx       context.Context // only ends a run that has failed
+	ctx       context.Context // its timeout only ends a run that is stuck
 	network   = transport.NewNetwork(1)
 	processes []*cluster.Cluster
 	tenants   = []string{"logged", "reused", "saved"}
@@ -105,7 +105,7 @@ func snapshot(p *cluster.Cluster, g raft.GroupID) error {
 	return err
 }
 
-// proceed requires all that was stored before, and adds to it.
+// proceed checks everything that the earlier runs have stored, and adds to it.
 func proceed(before uint64) {
 	last := 2 + before
 	for _, p := range processes {
@@ -142,7 +142,7 @@ func proceed(before uint64) {
 	}
 }
 
-// agree compares the replicas of a tenant, of which some have restored and some have replayed.
+// agree compares the replicas of a tenant, some of which have restored a snapshot while others have replayed the log.
 func agree(name string) error {
 	for n := range processes[0].Host().Groups() {
 		if strings.HasPrefix(string(n.Status().Group), name) {
@@ -154,7 +154,7 @@ func agree(name string) error {
 	return errors.New("p1 has no replica of " + name)
 }
 
-// add takes a tenant's counter to n, with a key that is the same in every run.
+// add increments a tenant's counter to n, with an idempotency key that is the same in every run.
 func add(name string, n uint64) {
 	var got Reading
 	until(func() (err error) {

@@ -22,11 +22,11 @@ import (
 
 const callsPerRound = 25
 
-// group is what the log must have of one group.
+// group is the expected content of the log for one group.
 type group struct {
 	id        raft.GroupID
 	hard      raft.HardState
-	floor     raft.LogID   // the last reset
+	floor     raft.LogID   // the base that the last reset has set
 	entries   []raft.Entry // after floor
 	compacted raft.Index   // entries up to here may be missing
 }
@@ -40,7 +40,7 @@ func (g *group) idAt(i raft.Index) raft.LogID {
 	return g.entries[i-g.floor.Index-1].ID()
 }
 
-// next returns a write that a member could make, and carries it out.
+// next returns a random write that a member could make, and applies it to g.
 func (g *group) next(rng *rand.Rand) logmanager.Write {
 	w := logmanager.Write{Group: g.id}
 	live := func() raft.Index {

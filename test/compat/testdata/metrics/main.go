@@ -101,7 +101,7 @@ func list(subject string, registry *prometheus.Registry) error {
 			for _, l := range m.Label {
 				if name := l.GetName(); name == "peer" || name == "group" || name == "follower" {
 					items = append(items, name)
-				} else { // alerts select by such values
+				} else { // alerting rules select by these labels' values
 					items = append(items, name+"="+strings.ReplaceAll(l.GetValue(), " ", "_"))
 				}
 			}

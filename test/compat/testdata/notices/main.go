@@ -1,5 +1,5 @@
-// Notices leaves Hosts that have stored every kind of notice, and verifies that they obey them. The
-// same source is compiled against each version from 2a9255b6 on.
+// Notices creates Hosts that have stored every kind of deletion and drain record, and verifies that they obey those
+// records. The same source is compiled against each version from 2a9255b6 on.
 //
 //	notices write DIR
 //	notices verify DIR
@@ -29,7 +29,7 @@ import (
 )
 
 var (
-	ctx     context.Context // only ends a run that has failed
+	ctx     context.Context // its timeout only ends a run that is stuck
 	network = transport.NewNetwork(1)
 	hosts   []*node.Host
 	cluster placement.Cluster
@@ -72,7 +72,7 @@ func (stateless) Apply(raft.Entry) any             { return nil }
 func (stateless) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
 func (stateless) Restore(fsm.SnapshotReader) error { return nil }
 
-// write stops only h3. The others end as in a crash.
+// write creates the stored state. It stops only h3; the other Hosts end as in a crash.
 func write() {
 	founders, err := raft.ParsePeers("h1=h1:1,h2=h2:1,h3=h3:1")
 	check(err)

@@ -1,6 +1,6 @@
-// Service is what the upgrade tests run: this file, and the main function of one of the others. The
-// same source is compiled against each version of the library, so this file and member.go may use
-// only what the oldest release in testdata has. It shuts down gracefully when its input ends.
+// Service is the program that the upgrade tests run. It consists of this file and one of the other files, which has
+// the main function. The same source is compiled against each version of the library, so this file and member.go may
+// use only what the oldest release in testdata has. It shuts down gracefully when its input ends.
 package main
 
 import (
@@ -29,8 +29,8 @@ import (
 type counters struct {
 	mu     sync.Mutex
 	Counts map[string]uint64
-	Index  raft.Index // of the last command
-	Digest [32]byte   // of all commands, with their indexes and times
+	Index  raft.Index // the index of the last command
+	Digest [32]byte   // a hash of all commands, with their indexes and times
 }
 
 func newCounters() *counters { return &counters{Counts: map[string]uint64{}} }

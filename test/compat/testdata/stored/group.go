@@ -52,8 +52,8 @@ func (r replica) read() (commands []string) {
 	return slices.Clone(r.state.commands)
 }
 
-// written is how many commands "write" leaves in each group. The first is the id of a session. The
-// others name their group and their position, which is also their number in that session.
+// written is how many commands "write" leaves in each group. The first command is the ID of a session. Each other
+// command has its group and its position, which is also its sequence number in that session.
 const written = 10
 
 func (r replica) command(position int) string { return fmt.Sprint(r.Status().Group, position) }
@@ -67,7 +67,7 @@ func (r replica) apply(session string, position int, command string) {
 	check(expect(result.Value == position, "%s has the result %v", r.command(position), result.Value))
 }
 
-// requireCommands returns the id of the session.
+// requireCommands checks that the replica has exactly the first n commands, and returns the ID of the session.
 func (r replica) requireCommands(n int) (session string) {
 	got := r.read()
 	check(expect(len(got) == n, "%v has %d commands, want %d: %q", r.Status(), len(got), n, got))
@@ -117,12 +117,12 @@ func (g group) snapshot() {
 	}
 }
 
-// resume requires every member to have all commands and the last result, and adds one.
+// resume checks that every member has all commands and the last result, and then adds a command.
 func (g group) resume(round int) {
 	var session string
 	for _, r := range g {
 		session = r.requireCommands(written + round)
-		r.apply(session, written+round, r.command(written+round)) // a repetition
+		r.apply(session, written+round, r.command(written+round)) // a retry, which must return the stored result
 	}
 	g[0].apply(session, written+round+1, g[0].command(written+round+1))
 	for _, r := range g {

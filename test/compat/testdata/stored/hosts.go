@@ -18,11 +18,11 @@ var hostIDs = []raft.PeerID{"h1", "h2", "h3", "h4"}
 
 // replicasOf says where "write" leaves the groups. Only h2 is stopped.
 var replicasOf = map[raft.GroupID][]raft.PeerID{
-	"quiet":     {"h1", "h2", "h3"}, // h1 has no snapshot of it, and has moved it within the log
+	"quiet":     {"h1", "h2", "h3"}, // h1 has no snapshot of it, and has moved its entries to a newer segment
 	"compacted": {"h1", "h2", "h3"}, // all its commands are in a snapshot
 	"again":     {"h1", "h2", "h3"}, // an earlier group of this name was removed everywhere
-	"early":     {"h2", "h3", "h4"}, // has left h1, in a segment that is gone
-	"late":      {"h2", "h3", "h4"}, // has left h1, in the newest segment
+	"early":     {"h2", "h3", "h4"}, // removed from h1, in a segment that has been deleted
+	"late":      {"h2", "h3", "h4"}, // removed from h1, in the newest segment
 }
 
 const (
@@ -39,7 +39,7 @@ func openHost(dir string, id raft.PeerID, network *transport.Network) host {
 	}))}
 }
 
-// start founds the group if there are founders.
+// start starts a replica. It bootstraps the group if founders, the initial voters, are given.
 func (h host) start(g raft.GroupID, founders ...raft.PeerID) (replica, error) {
 	state := &journal{}
 	o := node.Options{Group: g, StateMachine: state, Snapshot: compacting}
@@ -72,7 +72,7 @@ func (all hosts) found(name raft.GroupID) (g group) {
 	return g
 }
 
-// foundAndMove moves the replica of h1 to h4.
+// foundAndMove bootstraps and fills a group, and then moves its replica from h1 to h4.
 func (all hosts) foundAndMove(name raft.GroupID) {
 	g := all.found(name)
 	g.fill(g.snapshot)
@@ -106,8 +106,8 @@ func writeHosts() {
 	check(all[1].Stop(ctx))
 }
 
-// outgrowFirstSegment writes until the Host has moved the groups that keep that segment, which
-// takes some 200 MiB.
+// outgrowFirstSegment writes until the Host has deleted its first log segment, after copying out the entries that
+// groups still need. That takes about 200 MiB.
 func (h host) outgrowFirstSegment() {
 	r := must(h.start(filler, h.ID()))
 	zeros := make([]byte, 1<<19)

@@ -23,7 +23,7 @@ const (
 	electionTimeout = 300 * time.Millisecond
 )
 
-var ctx context.Context // only ends a run that has failed
+var ctx context.Context // its timeout only ends a run that is stuck
 
 func main() {
 	log.SetFlags(log.Lshortfile)
@@ -105,7 +105,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// fail names the line that has called its caller.
+// fail logs err with the line of its caller's caller, and exits.
 func fail(err error) {
 	_ = log.Output(3, err.Error())
 	os.Exit(1)

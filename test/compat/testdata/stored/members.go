@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// n1 to n3 found a group, with labels and a version. n2 keeps its log in bbolt. n4 joins as a
-// learner, by a snapshot. Only n1 is stopped.
+// n1 to n3 bootstrap a group, with labels and a version. n2 keeps its log in bbolt. n4 joins as a learner, and catches
+// up by a snapshot. Only n1 is stopped gracefully.
 var memberIDs = []raft.PeerID{"n1", "n2", "n3", "n4"}
 
 const memberBackup = "member.backup"
@@ -47,7 +47,8 @@ func startMembers(network func() *transport.Network) (g group, stop func()) {
 	}
 }
 
-// apart gives each member a network of its own, and together one for all.
+// apart returns a new network on each call, which isolates every member. The function that together returns gives all
+// members the same network.
 func apart() *transport.Network { return transport.NewNetwork(1) }
 
 func together() func() *transport.Network {

@@ -64,8 +64,8 @@ func continuePilots(round int) {
 	g.resume(round)
 	stop()
 
-	// Machines that have kept nothing but the founding file know that their group exists. They wait
-	// for no seed, and found no second group.
+	// Machines that have kept only the file "founding" know that their group exists. They must neither wait for a seed
+	// nor bootstrap a second group.
 	dir := must(os.MkdirTemp(".", "wiped"))
 	for _, id := range pilotIDs {
 		o := memberOptions(dir, id, apart())

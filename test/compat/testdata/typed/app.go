@@ -64,7 +64,8 @@ var (
 	changes   = typed.Feed(app, "changes", func(s *Store) *typed.Log[Change] { return &s.Changes })
 	_         = typed.Alarm(app, "expire", (*Store).NextDeadline, (*Store).Expire)
 
-	// alarmIsOff lets stored.go leave directories with an overdue alarm, which rings whatever a later clock says.
+	// alarmIsOff suppresses the alarm, so that stored.go can leave directories with an overdue timer. Such a timer
+	// fires in the next run, whatever the clock says then.
 	alarmIsOff atomic.Bool
 )
 

@@ -75,7 +75,7 @@ func deliver(ctx context.Context, _ string, events []typed.Event[Change]) error 
 func routes(n *node.Node, mux *http.ServeMux) {
 	self = n
 	mux.Handle("/", http.DefaultServeMux)
-	// A session is only the first half of a key.
+	// The "session" is just a random prefix for the client's idempotency keys.
 	mux.HandleFunc("POST /session", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, rand.Text())
 	})

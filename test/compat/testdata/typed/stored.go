@@ -23,7 +23,7 @@ const incrementsPerRound, eventsPerRound = 4, 7
 const cursorFile = "cursor"
 
 var (
-	// ctx only ends a run that has failed.
+	// ctx has a timeout that only ends a run that is stuck.
 	ctx     context.Context
 	network = transport.NewNetwork(1)
 	voters  = []raft.Peer{
@@ -132,7 +132,8 @@ func addRound(n1, n2, witness *node.Node, rounds uint64) {
 	inbox.acceptUpTo(events + 5)
 }
 
-// add takes the counter to count, with a key that is the same in every run. The first timer of a round stays pending.
+// add increments the counter to count, with an idempotency key that is the same in every run. The first timer of a
+// round stays pending.
 func add(n *node.Node, count uint64) {
 	delay := -century
 	if count%incrementsPerRound == 1 {
@@ -158,7 +159,7 @@ func awaitEvents(n *node.Node, events uint64) (got Reading) {
 	return got
 }
 
-// receiver takes the delivery. Its fields are serial numbers of events.
+// receiver accepts the feed's deliveries. Its numeric fields are serial numbers of events.
 type receiver struct {
 	mu sync.Mutex
 	// receivedEarlier is the last event that an earlier round has received. The group has stored that progress.
