@@ -25,7 +25,7 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 	r.Counts["alarms"]++
 	w, due := r.judge.writes[e.Value.Item], e.Value.Due
 	switch calm := r.broken == nil && !r.badLinks && len(r.away()) == 0 &&
-		r.disturbed.Before(due.Add(-lateness)); {
+		r.disturbed.Before(due.Add(-verdictDelay)); {
 	case w == nil:
 		r.failf(alarmsRing, "an alarm has rung that was not set: %+v", e)
 	case e.Time.Before(due) || time.Since(w.clock) < delayOf(w.item):
@@ -56,7 +56,7 @@ func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 		})
 	var t Tail
 	var silent []int
-	if !r.await(lateness, func() bool {
+	if !r.await(verdictDelay, func() bool {
 		t, _ = r.tail(name, r.anywhere(r.choices)) // after an error, all alarms count as not fired
 		silent = filter(due, func(item int) bool { return !slices.Contains(t.Rung, item) })
 		return len(silent) == 0

@@ -96,7 +96,7 @@ func (r *run) keepSpoiling(ctx context.Context, d dice) {
 }
 
 func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	// Don't add the call to a record, because it must not affect any answer. Register only its item, so that the
 	// checkers recognize the item wherever it shows up.
@@ -120,7 +120,7 @@ func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 }
 
 func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
-	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	var a Audit
 	var err error

@@ -97,7 +97,7 @@ func (r *run) checkDeletionsLast() {
 }
 
 func (r *run) checkRebalanced(c *command) {
-	if !c.alone || r.Excuse(checkers.LateVerdict, r.disturbed.After(c.began.Add(-lateness))) {
+	if !c.alone || r.Excuse(checkers.LateVerdict, r.disturbed.After(c.began.Add(-verdictDelay))) {
 		return
 	}
 	r.Counts["undisturbed rebalances"]++

@@ -28,11 +28,11 @@ type effects struct {
 	// held is the name of the group that is certainly on hold, or empty.
 	held      raft.GroupID
 	items     map[int]bool // the items whose events were delivered
-	histories map[string]*course
+	histories map[string]*eventHistory
 }
 
 // eventHistory has the events that were sent with one typed.Event.History.
-type course struct {
+type eventHistory struct {
 	name raft.GroupID
 	ids  map[int]uint64 // maps Event.Number to Event.ID
 }
@@ -45,7 +45,7 @@ func (r *run) checkSent(name raft.GroupID, events []typed.Event[Event]) {
 	for _, e := range events {
 		c := r.effects.histories[e.History]
 		if c == nil {
-			c = &course{name, map[int]uint64{}}
+			c = &eventHistory{name, map[int]uint64{}}
 			r.effects.histories[e.History] = c
 			r.checkNewHistory(name)
 		}
@@ -94,7 +94,7 @@ func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
 		r.effects.downUntil = time.Now().Add(d.upTo(4 * time.Second))
 		r.ask(write, name, m)
 	}
-	return r.giveAnywhere(Command{Verb: Delete, Group: name, Deliver: true}, d)
+	return r.startCommandAnywhere(Command{Verb: Delete, Group: name, Deliver: true}, d)
 }
 
 // holdCopy restores a backup with a hold, in place or under another name. The held group takes writes, snapshots and
@@ -112,7 +112,7 @@ func (r *run) holdCopy(d dice) {
 	source := r.backups[len(r.backups)-1]
 	name := pick(d, []raft.GroupID{from, pick(d, names)})
 	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
-	if !r.insist(c, 1, d) {
+	if !r.retryCommand(c, 1, d) {
 		return // the retry will be without the hold
 	}
 	r.Counts["holds"]++
@@ -123,7 +123,7 @@ func (r *run) holdCopy(d dice) {
 		r.halt(m, d.oneIn(2))
 		r.boot(m)
 	}
-	r.pause(lateness)
+	r.pause(verdictDelay)
 	if after, err := r.tail(name, r.anywhere(d)); err == nil && errBefore == nil && len(after.Rung) > len(before.Rung) {
 		r.failf(heldDoesNothing, "%s is held, and has rung %v", name, after.Rung[len(before.Rung):])
 	}
@@ -140,7 +140,7 @@ func (r *run) release(name raft.GroupID, d dice) {
 	r.logf("release %s", name)
 	r.effects.held = ""
 	var err error
-	if !r.await(3*lateness, func() bool {
+	if !r.await(3*verdictDelay, func() bool {
 		via := r.anywhere(d).ID
 		r.disturbed = time.Now() // the alarms that have become due are late
 		r.unlocked(func() { err = r.directed.Release(context.Background(), via, name) })

@@ -41,20 +41,20 @@ func (r *run) checkFailure(c *command, err, cause error) {
 
 func (r *run) checkFounded(g *group, err error) {
 	voting := func() bool { return len(g.conf.Incarnations) >= 3 && r.leader(g) != nil }
-	if err != nil || !r.await(3*lateness, voting) {
+	if err != nil || !r.await(3*verdictDelay, voting) {
 		r.failf(everythingEnds, "the founding of %s has not ended: %v, %v", g.name, g.conf, err)
 		g.doomed = true
 	}
 }
 
 func (r *run) checkObstacleIsNamed() {
-	if !r.Unattended || time.Since(r.disturbed) < lateness {
+	if !r.Unattended || time.Since(r.disturbed) < verdictDelay {
 		return
 	}
 	g, running := r.groups[0], filter(r.machines, (*machine).runs)
 	speaks := func(m *machine) bool { return r.system.Obstacle(m.ID) != "" }
 	for _, m := range running {
-		if !r.await(lateness, func() bool { return g.lists(m.ID) || speaks(m) }) {
+		if !r.await(verdictDelay, func() bool { return g.lists(m.ID) || speaks(m) }) {
 			r.failf(everythingEnds, "%s is outside the group, and does not say why", m.ID)
 		}
 	}
@@ -62,7 +62,7 @@ func (r *run) checkObstacleIsNamed() {
 		r.observe()
 		return r.flaw(g) == "" || slices.ContainsFunc(running, speaks)
 	}
-	if len(running) > 0 && !r.await(lateness, explained) {
+	if len(running) > 0 && !r.await(verdictDelay, explained) {
 		r.failf(everythingEnds, "%s, and no machine says what it waits for", r.flaw(g))
 	}
 }
@@ -116,12 +116,12 @@ func (r *run) endFaults() {
 	}
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
 	for _, m := range filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }) {
-		r.scrap(m, true)
+		r.decommission(m, true)
 	}
 	if !r.settling {
 		r.upgradeRest()
 	}
-	r.provide()
+	r.addMissingMachines()
 }
 
 // upgradeRest completes an upgrade that has begun.
@@ -141,10 +141,10 @@ func (r *run) checkEverythingEnds() {
 		r.finishRemovals()
 	} else if r.Directed {
 		r.awaitMending(pick(r.choices, []time.Duration{0, 0, quietTime}))
-		if limit = lateness; len(r.Failures) > 0 {
+		if limit = verdictDelay; len(r.Failures) > 0 {
 			return
 		}
-	} else if limit = lateness; !r.followRunbook() && !r.hasFailed(everythingEnds) {
+	} else if limit = verdictDelay; !r.followRunbook() && !r.hasFailed(everythingEnds) {
 		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
 	}
 	if !r.await(limit, func() bool { return r.remains() == "" }) {
@@ -156,8 +156,8 @@ func (r *run) checkEverythingEnds() {
 	}
 }
 
-// provide adds machines until there are enough. A drain needs one in the zone that it empties.
-func (r *run) provide() {
+// addMissingMachines adds machines until there are enough. A drain needs one in the zone that it empties.
+func (r *run) addMissingMachines() {
 	d := newDice(0, 0)
 	for _, zone := range zones {
 		inZone := func(m *machine) bool { return m.Zone == zone && m.serves() }
@@ -174,8 +174,8 @@ func (r *run) provide() {
 // majority without that machine.
 func (r *run) finishRemovals() {
 	for _, m := range filter(r.machines, func(m *machine) bool { return m.closed && !m.gone }) {
-		if r.await(mendingLimit, func() bool { return r.mayHarm(m) }) {
-			r.scrap(m, true)
+		if r.await(mendingLimit, func() bool { return r.awaitSafeToLose(m) }) {
+			r.decommission(m, true)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func (r *run) finishRemovals() {
 func (r *run) followRunbook() bool {
 	clean := 0
 	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {
-		r.pause(max(time.Until(r.disturbed.Add(lateness)), 3*time.Second))
+		r.pause(max(time.Until(r.disturbed.Add(verdictDelay)), 3*time.Second))
 		var list []Command
 		for _, g := range r.dying() {
 			list = append(list, Command{Verb: Delete, Group: g.name})

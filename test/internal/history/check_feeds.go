@@ -27,7 +27,7 @@ const readers = 2
 
 // readerTimeout is how long a reader may go without a batch or an error. It is a few times the ten election timeouts
 // that the manual names, because a call may first wait for the directory group.
-const readerPatience = 3 * lateness
+const readerTimeout = 3 * verdictDelay
 
 // reader follows the feed of one name.
 type reader struct {
@@ -46,7 +46,7 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 	if m == nil {
 		return t, errors.New("no machine runs")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	r.unlocked(func() { t, err = r.directed.Tail(ctx, m.ID, name) })
 	return t, err
@@ -56,7 +56,7 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 // pause, so that either the next replica or the reader may be behind.
 func (r *run) keepReading(ctx context.Context, d dice) {
 	var f *reader
-	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, lateness}
+	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, verdictDelay}
 	for ; ctx.Err() == nil; r.pause(d.upTo(pick(d, breaks))) {
 		m := r.anywhere(d)
 		if f == nil {
@@ -68,7 +68,7 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 			if f.Tail, err = r.tail(f.name, m); err != nil {
 				f = nil
 			}
-		} else if m != nil && !r.follow(ctx, f, m, d.upTo(2*lateness)) {
+		} else if m != nil && !r.follow(ctx, f, m, d.upTo(2*verdictDelay)) {
 			f = nil
 		}
 	}
@@ -80,7 +80,7 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	left, neglect := time.Now().Add(stay), errors.New("neither news nor an error")
-	timer := time.AfterFunc(readerPatience, func() { cancel(neglect) })
+	timer := time.AfterFunc(readerTimeout, func() { cancel(neglect) })
 	defer timer.Stop()
 	var end error
 	r.unlocked(func() {
@@ -89,7 +89,7 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 			if end = err; err != nil {
 				return
 			}
-			timer.Reset(readerPatience)
+			timer.Reset(readerTimeout)
 			r.mu.Lock()
 			r.checkBatch(f, batch, waited)
 			r.mu.Unlock()
@@ -100,7 +100,7 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	})
 	switch {
 	case errors.Is(context.Cause(ctx), neglect):
-		r.failf(readersMissNothing, "%v has had %v from %s for %v", f, neglect, m.ID, readerPatience)
+		r.failf(readersMissNothing, "%v has had %v from %s for %v", f, neglect, m.ID, readerTimeout)
 	case errors.Is(end, typed.ErrCursor):
 		r.checkCursorIsLost(f, m, end)
 		return false
@@ -127,10 +127,10 @@ func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 		len(record.resets(f.since, now)) > 0 {
 		return
 	}
-	if items := record.acknowledged(&call{began: now - lateness, ended: now}); len(items) >
+	if items := record.acknowledged(&call{began: now - verdictDelay, ended: now}); len(items) >
 		f.Last[added].Items {
 		r.failf(readersMissNothing, "%v is told that there is no news, %v after %v was acknowledged", f,
-			lateness, items)
+			verdictDelay, items)
 	}
 }
 
@@ -165,7 +165,7 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 		return errors.New("the receiver is down")
 	}
 	if r.receiver.oneIn(20) {
-		slow := time.After(r.receiver.upTo(lateness))
+		slow := time.After(r.receiver.upTo(verdictDelay))
 		r.unlocked(func() {
 			select {
 			case <-slow:
@@ -198,7 +198,7 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 func (r *run) checkFeedEnds(name raft.GroupID) {
 	var t Tail
 	var err error
-	if !r.await(lateness, func() bool {
+	if !r.await(verdictDelay, func() bool {
 		t, err = r.tail(name, r.anywhere(r.choices))
 		return err == nil
 	}) {
@@ -206,7 +206,7 @@ func (r *run) checkFeedEnds(name raft.GroupID) {
 		return
 	}
 	last := latest(t.Last)
-	if !r.await(readerPatience, func() bool { return r.delivered[last.ID] }) {
+	if !r.await(readerTimeout, func() bool { return r.delivered[last.ID] }) {
 		r.failf(allIsDelivered, "in the end, %s has not delivered %+v", name, last)
 	}
 }

@@ -43,7 +43,7 @@ func (r *run) read(g *group, id raft.PeerID) ([]string, bool) {
 	if n == nil {
 		return nil, false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lateness)
+	ctx, cancel := context.WithTimeout(context.Background(), verdictDelay)
 	defer cancel()
 	var err error
 	r.unlocked(func() { _, err = n.Read(ctx) })

@@ -21,8 +21,8 @@ func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 			}
 			var c *call
 			answered := func() bool { c = r.ask(write, name, m); return c.err == nil || c.noGroup }
-			if !r.await(DeadAfter+2*lateness, answered) {
-				r.failf(everyMachineServes, "%v has failed for %v", c, DeadAfter+2*lateness)
+			if !r.await(DeadAfter+2*verdictDelay, answered) {
+				r.failf(everyMachineServes, "%v has failed for %v", c, DeadAfter+2*verdictDelay)
 				r.describe()
 				return nil
 			}
@@ -45,7 +45,7 @@ func (r *run) checkEnd() {
 	if len(r.Failures) > 0 {
 		return
 	}
-	if !r.await(3*lateness, func() bool { return r.trace(machines, served) == "" }) {
+	if !r.await(3*verdictDelay, func() bool { return r.trace(machines, served) == "" }) {
 		r.failf(noTraceIsLeft, "%s", r.trace(machines, served))
 		r.describe()
 	}
@@ -59,7 +59,7 @@ func (r *run) checkEnd() {
 				c = r.ask(staleRead, name, m)
 				return c.err == nil && extends(c.items, r.judge.records[name].acknowledged(c))
 			}
-			if !r.await(lateness, caughtUp) {
+			if !r.await(verdictDelay, caughtUp) {
 				r.failf(nothingIsLost, "in the end, %v lacks acknowledged items", c)
 			}
 		}
@@ -74,7 +74,7 @@ func (r *run) trace(machines []*machine, served []raft.GroupID) string {
 				return fmt.Sprintf("%s still stores %s", m.ID, id)
 			}
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), lateness)
+		ctx, cancel := context.WithTimeout(context.Background(), verdictDelay)
 		var listed []raft.GroupID
 		var err error
 		r.unlocked(func() { listed, err = r.directed.Names(ctx, m.ID) })

@@ -42,10 +42,10 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 	for _, p := range g.conf.Members() {
 		if was, ok := before.Peer(p.ID); ok && was.Addr != p.Addr {
-			r.touch(r.machine(p.ID)) // only now can the others reach the machine
+			r.markChanged(r.machine(p.ID)) // only now can the others reach the machine
 		}
 	}
-	since, old, next := decided.Add(-lateness), before.Voters, g.conf.Voters
+	since, old, next := decided.Add(-verdictDelay), before.Voters, g.conf.Voters
 	in, out := without(next, old), without(old, next)
 	removed := func(p raft.Peer) bool {
 		return r.Unattended && r.machine(p.ID).closed && !g.conf.IsLearner(p.ID)
@@ -107,7 +107,7 @@ func (r *run) checkDeletionKeepsSpare(g *group, id raft.PeerID) {
 
 // mayRebuild reports whether a voter has failed, and the group has a majority without it.
 func (r *run) mayRebuild(g *group, id raft.PeerID) bool {
-	return r.panicked[replica{id, g.name}] && r.bears(g, false, []*machine{r.machine(id)})
+	return r.panicked[replica{id, g.name}] && r.keepsMajority(g, false, []*machine{r.machine(id)})
 }
 
 // without returns the peers whose ids are not among the others.

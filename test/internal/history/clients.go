@@ -14,8 +14,8 @@ import (
 // names are the group names that the clients of a [Directed] system use, whether the groups exist or not.
 var names = []raft.GroupID{"g1", "g2", "g3", "g4", "g5"}
 
-// clientPatience is how long a client waits for an answer.
-const clientPatience = 3 * time.Second
+// clientTimeout is how long a client waits for an answer.
+const clientTimeout = 3 * time.Second
 
 // now returns the time since the history began. Each call returns a later time than the previous call.
 func (r *run) now() time.Duration {
@@ -51,7 +51,7 @@ var errOutlived = &raft.Error{Outcome: raft.Unknown,
 
 // ask writes to or reads from the named group through m, and returns the finished call.
 func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
-	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	c, mode := r.open(k, name, m.ID), pick(r.choices, []node.ReadMode{node.ReadIndex, node.Lease})
 	survivors := r.survivors(name)
@@ -82,7 +82,7 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 // survivors returns the groups with this name that may have missed their deletion. It returns nil once the faults have
 // been over for verdictDelay, because by then all groups must have learned of it.
 func (r *run) survivors(name raft.GroupID) []*group {
-	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > lateness {
+	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > verdictDelay {
 		return nil
 	}
 	return filter(r.groups, func(g *group) bool {

@@ -31,14 +31,14 @@ func (r *run) drain(d dice) bool {
 		return slices.ContainsFunc(r.live(), func(g *group) bool { return g.lists(m.ID) }) ||
 			d.oneIn(3) && m.up && !r.Unattended
 	}))
-	if m == nil || r.Unattended && (len(r.groups[0].conf.Members()) <= 3 || !r.mayHarm(m)) {
+	if m == nil || r.Unattended && (len(r.groups[0].conf.Members()) <= 3 || !r.awaitSafeToLose(m)) {
 		return false
 	}
 	c := Command{Verb: Drain, From: m.ID}
 	if d.oneIn(5) && !r.Unattended {
 		c.Verb = Retire
 	}
-	return r.give(c, d)
+	return r.startCommand(c, d)
 }
 
 func (r *run) drainTwo(d dice) bool {
@@ -63,7 +63,7 @@ func (r *run) commandInOutage(d dice) bool {
 func (r *run) rebalance(d dice) bool {
 	all := d.oneIn(3)
 	named := filter(r.machines, func(m *machine) bool { return m.up && (all || !m.drained) })
-	return len(named) > 0 && r.give(Command{Verb: Rebalance, Named: ids(named)}, d)
+	return len(named) > 0 && r.startCommand(Command{Verb: Rebalance, Named: ids(named)}, d)
 }
 
 func (r *run) moveReplica(d dice) bool {
@@ -74,7 +74,7 @@ func (r *run) moveReplica(d dice) bool {
 	to := pick(d, filter(r.machines,
 		func(m *machine) bool { return !m.gone && !g.conf.IsVoter(m.ID) }))
 	return to != nil &&
-		r.give(Command{Verb: Move, Group: g.name, From: pick(d, g.conf.Voters).ID, To: to.ID}, d)
+		r.startCommand(Command{Verb: Move, Group: g.name, From: pick(d, g.conf.Voters).ID, To: to.ID}, d)
 }
 
 // deleteGroup retries an unfinished deletion, or else starts a new deletion.
@@ -90,11 +90,11 @@ func (r *run) deleteGroup(d dice) bool {
 	if at := r.machine(pick(d, g.conf.Voters).ID); d.oneIn(2) && r.member(at, g) != nil {
 		c.Verb, c.From = DeleteByAPI, at.ID
 	}
-	return r.give(c, d)
+	return r.startCommand(c, d)
 }
 
 // startCommand runs a command in the background, with random faults, delays and interruptions.
-func (r *run) give(c Command, d dice) bool {
+func (r *run) startCommand(c Command, d dice) bool {
 	c.Flaky, c.Seed = d.oneIn(3) && !r.Directed, d.Uint64()
 	if d.oneIn(4) && !r.Directed {
 		c.Hesitation = d.upTo(8 * time.Second)

@@ -62,14 +62,14 @@ func (r *run) foundDirectory() {
 	var err error
 	r.unlocked(func() { err = r.system.Found("", ids(filter(r.machines, (*machine).runs))) })
 	whole := func() bool { r.observe(); return len(r.directory.conf.Incarnations) >= r.Voters }
-	if err != nil || !r.await(3*lateness, whole) {
+	if err != nil || !r.await(3*verdictDelay, whole) {
 		r.failf(everythingEnds, "the founding of the directory has not ended: %v", err)
 	}
 }
 
 // pickTarget returns a group and one of its voters for the next fault. It usually keeps the previous targets, so that
 // faults overlap. It returns nil if no group is known to exist.
-func (r *run) aim(d dice) (*group, *machine) {
+func (r *run) pickTarget(d dice) (*group, *machine) {
 	if g := r.target; g == nil || g.doomed || d.oneIn(4) {
 		r.target = pick(d, r.live())
 	}

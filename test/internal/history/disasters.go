@@ -21,7 +21,7 @@ func (r *run) loseMajority(d dice) bool {
 	if !r.settle() || len(r.live()) == 0 {
 		return false
 	}
-	g, behind := r.aim(d)
+	g, behind := r.pickTarget(d)
 	r.backUp(r.someName(d), d)
 	total := d.oneIn(4)
 	if len(filter(r.machines, (*machine).serves)) <= r.Voters {
@@ -34,7 +34,7 @@ func (r *run) loseMajority(d dice) bool {
 		for range 1 + d.IntN(60) {
 			r.ask(write, g.alias, r.anywhere(d))
 		}
-		if !d.oneIn(3) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
+		if !d.oneIn(3) && r.await(DeadAfter+verdictDelay, func() bool { return !g.lists(behind.ID) }) {
 			r.pause(3 * time.Second)
 		}
 	}
@@ -42,16 +42,16 @@ func (r *run) loseMajority(d dice) bool {
 		return !m.gone && g.conf.IsVoter(m.ID) && (m != behind || total)
 	})
 	r.observe()
-	hit := filter(r.live(), func(g *group) bool { return !r.bears(g, false, lost) })
+	hit := filter(r.live(), func(g *group) bool { return !r.keepsMajority(g, false, lost) })
 	before := r.lastStates(hit)
-	ended := r.rewind(hit)
+	ended := r.allowDataLoss(hit)
 	for _, m := range lost {
-		r.scrap(m, false)
+		r.decommission(m, false)
 	}
 	r.pause(d.upTo(3 * time.Second))
 
 	recovered := r.recoverSurvivors(hit)
-	if r.provide(); len(r.Failures) > 0 {
+	if r.addMissingMachines(); len(r.Failures) > 0 {
 		return false
 	}
 	if d.oneIn(2) {
@@ -79,7 +79,7 @@ func (r *run) lastStates(groups []*group) map[*group][]int {
 }
 
 // allowDataLoss tells the checkers that the groups may lose acknowledged writes, until end is called.
-func (r *run) rewind(groups []*group) (end func()) {
+func (r *run) allowDataLoss(groups []*group) (end func()) {
 	var calls []*call
 	for _, g := range groups {
 		g.doomed, calls = true, append(calls, r.open(recovery, g.alias, ""))
@@ -154,7 +154,7 @@ func (r *run) drainAside(v Verb, m *machine) {
 
 // replaceLostGroup deletes a group without a survivor, and restores it if there is a backup.
 func (r *run) replaceLostGroup(g *group, d dice) {
-	if !r.insist(Command{Verb: Delete, Group: g.alias}, 5, d) {
+	if !r.retryCommand(Command{Verb: Delete, Group: g.alias}, 5, d) {
 		r.failf(everythingEnds, "%s has lost all its voters, and can't be deleted", g.name)
 		r.describe()
 		return
@@ -163,18 +163,18 @@ func (r *run) replaceLostGroup(g *group, d dice) {
 	if b := pick(d, filter(r.backups, func(b *call) bool { return b.name == g.alias })); b != nil {
 		c.Verb, c.Backup, c.source = Restore, b.archive, b
 	}
-	r.insist(c, 1, d)
+	r.retryCommand(c, 1, d)
 }
 
 // returnGivenUp restarts the machines that were believed lost, checks lastCopiesAreKept, and stops them again.
 func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
 	now := r.lastStates(recovered)
 	r.Excuse(checkers.OldMajority, true) // the old majority may serve those groups meanwhile
-	defer r.rewind(recovered)()
+	defer r.allowDataLoss(recovered)()
 	for _, m := range lost {
 		r.boot(m)
 	}
-	r.pause(DeadAfter + lateness)
+	r.pause(DeadAfter + verdictDelay)
 	for _, g := range filter(recovered, func(g *group) bool { return !extends(now[g], before[g]) }) {
 		r.Counts["returns of the last copies"]++
 		if !slices.ContainsFunc(lost, func(m *machine) bool { return r.system.Holds(m.ID, g.name) }) {
@@ -208,17 +208,17 @@ func (r *run) loseDirectory(d dice) bool {
 	}
 	r.restore(all)
 	r.foundDirectory()
-	r.pause(d.upTo(lateness))
+	r.pause(d.upTo(verdictDelay))
 	for _, g := range r.live() {
 		if d.oneIn(2) {
-			r.giveAnywhere(Command{Verb: Create, Group: g.alias}, d)
+			r.startCommandAnywhere(Command{Verb: Create, Group: g.alias}, d)
 		}
 	}
-	r.pause(d.upTo(lateness))
-	adopted := r.insist(Command{Verb: Adopt}, 3, d)
+	r.pause(d.upTo(verdictDelay))
+	adopted := r.retryCommand(Command{Verb: Adopt}, 3, d)
 	if r.Excuse(checkers.StaleAfterDeletion, len(remains) > 0) {
 		for _, g := range remains {
-			r.insist(Command{Verb: Delete, Group: g.alias}, 1, d)
+			r.retryCommand(Command{Verb: Delete, Group: g.alias}, 1, d)
 		}
 	}
 	return adopted

@@ -53,7 +53,7 @@ func newer(a, b *raft.Configuration) bool {
 
 // possibleConfigs returns the configurations under which a group may have to elect its next leader: the committed
 // configuration, and any newer one that a machine stores.
-func (r *run) inForce(g *group) []raft.Configuration {
+func (r *run) possibleConfigs(g *group) []raft.Configuration {
 	list := []raft.Configuration{g.conf}
 	for _, m := range filter(r.machines, (*machine).exists) {
 		if h, ok := m.holdings[g]; ok && newer(&h.conf, &g.conf) {
@@ -78,8 +78,8 @@ func (r *run) hasVote(g *group, c *raft.Configuration, p raft.Peer) bool {
 
 // keepsMajority reports whether a group has a majority of voters with their data even without the victims. If running
 // is true, those voters must also be running and reachable.
-func (r *run) bears(g *group, running bool, victims []*machine) bool {
-	for _, c := range r.inForce(g) {
+func (r *run) keepsMajority(g *group, running bool, victims []*machine) bool {
+	for _, c := range r.possibleConfigs(g) {
 		stays := func(p raft.Peer) bool {
 			m := r.machine(p.ID)
 			return !slices.Contains(victims, m) && r.hasVote(g, &c, p) &&
@@ -95,7 +95,7 @@ func (r *run) bears(g *group, running bool, victims []*machine) bool {
 }
 
 // endangeredGroup returns a group that can't afford to lose the victims, or nil.
-func (r *run) frail(running bool, victims ...*machine) *group {
+func (r *run) endangeredGroup(running bool, victims ...*machine) *group {
 	r.observe()
 	for _, g := range r.withDirectory(r.groups) {
 		held := slices.ContainsFunc(r.machines,
@@ -103,7 +103,7 @@ func (r *run) frail(running bool, victims ...*machine) *group {
 		if !held || g.deleted || g == r.broken || g.doomed && r.Directed && running {
 			continue
 		}
-		if g.doomed && !r.Directed || !r.bears(g, running, victims) {
+		if g.doomed && !r.Directed || !r.keepsMajority(g, running, victims) {
 			return g
 		}
 	}
@@ -112,11 +112,11 @@ func (r *run) frail(running bool, victims ...*machine) *group {
 
 // awaitSafeToLose waits until every group can afford to lose the victims permanently, and reports whether that
 // happened within verdictDelay. Unless the system is [Directed], the remaining majority must also be running.
-func (r *run) mayHarm(victims ...*machine) bool {
+func (r *run) awaitSafeToLose(victims ...*machine) bool {
 	safe := func() bool {
-		return (r.Directed || time.Since(r.harmed) >= lateness) && r.frail(!r.Directed, victims...) == nil
+		return (r.Directed || time.Since(r.harmed) >= verdictDelay) && r.endangeredGroup(!r.Directed, victims...) == nil
 	}
-	if r.Excuse(checkers.LostMajority, !r.await(lateness, safe)) {
+	if r.Excuse(checkers.LostMajority, !r.await(verdictDelay, safe)) {
 		return false
 	}
 	r.harmed = time.Now()
@@ -127,7 +127,7 @@ func (r *run) mayHarm(victims ...*machine) bool {
 func (r *run) wipe(m *machine) {
 	r.logf("wipe %s", m.ID)
 	for _, g := range r.withDirectory(r.groups) {
-		for _, c := range r.inForce(g) {
+		for _, c := range r.possibleConfigs(g) {
 			r.lostVotes[vote{replica{m.ID, g.name}, c.Incarnation(m.ID)}] = true
 		}
 	}

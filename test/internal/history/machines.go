@@ -48,7 +48,7 @@ func (r *run) address(d dice) string {
 	return name(r.addresses)
 }
 
-func (r *run) touch(m *machine) {
+func (r *run) markChanged(m *machine) {
 	m.troubled = !m.up || m.cut || r.badLinks
 	m.changed, r.disturbed = time.Now(), time.Now()
 }
@@ -56,7 +56,7 @@ func (r *run) touch(m *machine) {
 func (r *run) boot(m *machine) {
 	r.logf("boot %s in %s at %s, version %d", m.ID, m.Zone, m.Addr, m.Version)
 	m.up = true
-	r.touch(m)
+	r.markChanged(m)
 	r.setCut(m, false)
 	var err error
 	r.unlocked(func() { err = r.system.Boot(m.Machine) })
@@ -74,14 +74,14 @@ func (r *run) halt(m *machine, graceful bool) {
 	r.observe()
 	r.logf("%s %s", map[bool]string{true: "stop", false: "kill"}[graceful], m.ID)
 	m.up = false
-	r.touch(m)
+	r.markChanged(m)
 	r.unlocked(func() { r.system.Halt(m.ID, graceful) })
 	r.setCut(m, false)
 	maps.DeleteFunc(r.states, func(at replica, _ *state) bool { return at.id == m.ID })
 }
 
 // decommission stops a machine permanently.
-func (r *run) scrap(m *machine, graceful bool) {
+func (r *run) decommission(m *machine, graceful bool) {
 	r.halt(m, graceful)
 	r.logf("%s is gone for good", m.ID)
 	m.gone, r.vacated = true, append(r.vacated, m.Addr)
@@ -94,7 +94,7 @@ func (r *run) setCut(m *machine, cut bool) {
 	}
 	r.logf("%s %s", map[bool]string{true: "cut off", false: "reconnect"}[cut], m.ID)
 	m.cut = cut
-	r.touch(m)
+	r.markChanged(m)
 	var sides [][]string
 	for _, other := range filter(r.machines, func(m *machine) bool { return m.cut }) {
 		sides = append(sides, []string{other.Addr})

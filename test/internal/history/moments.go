@@ -17,7 +17,7 @@ type change struct {
 
 // strikeMove makes replicas move, and injects a fault at the moment when a group commits a step of a move.
 func (r *run) strikeMove(d dice) bool {
-	g, m := r.aim(d)
+	g, m := r.pickTarget(d)
 	if g == nil {
 		return false
 	}
@@ -25,11 +25,11 @@ func (r *run) strikeMove(d dice) bool {
 		r.add(m.Zone, d)
 	}
 	if d.oneIn(2) {
-		r.give(Command{Verb: Drain, From: m.ID}, d)
+		r.startCommand(Command{Verb: Drain, From: m.ID}, d)
 	} else if !r.comeBack(g, m, d) {
 		return false
 	}
-	anyStep, limit := d.oneIn(3), time.After(DeadAfter+lateness)
+	anyStep, limit := d.oneIn(3), time.After(DeadAfter+verdictDelay)
 	for {
 		var c change
 		r.unlocked(func() {
@@ -55,10 +55,10 @@ func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	before := g.conf.Voters
 	r.halt(m, false)
 	replaced := func() bool { return !g.lists(m.ID) && len(without(g.conf.Voters, before)) > 0 }
-	if m.gone || !r.await(DeadAfter+lateness, replaced) {
+	if m.gone || !r.await(DeadAfter+verdictDelay, replaced) {
 		return false
 	}
-	r.give(Command{Verb: Drain, From: without(g.conf.Voters, before)[0].ID}, d)
+	r.startCommand(Command{Verb: Drain, From: without(g.conf.Voters, before)[0].ID}, d)
 	r.pause(d.upTo(3 * time.Second))
 	r.boot(m)
 	return true
@@ -79,16 +79,16 @@ func (r *run) strike(g *group, d dice) {
 	default:
 		r.halt(victim, false)
 	}
-	if !d.oneIn(3) && r.insist(Command{Verb: Delete, Group: g.alias}, 2, d) {
-		r.pause(d.upTo(lateness))
+	if !d.oneIn(3) && r.retryCommand(Command{Verb: Delete, Group: g.alias}, 2, d) {
+		r.pause(d.upTo(verdictDelay))
 		r.askAll(write, filter(r.machines, (*machine).runs), g.alias)
-		r.pause(clientPatience)
+		r.pause(clientTimeout)
 	}
 }
 
 // missReuse keeps a voter down or cut off while its group is deleted, and a new group is created with the same name.
 func (r *run) missReuse(d dice) bool {
-	g, m := r.aim(d)
+	g, m := r.pickTarget(d)
 	if g == nil || !m.runs() {
 		return false
 	}
@@ -117,13 +117,13 @@ func (r *run) strandMajority(d dice) bool {
 	for len(filter(r.machines, (*machine).serves)) < r.Voters+2 {
 		r.add(pick(d, zones), d)
 	}
-	r.pause(DeadAfter + lateness) // so that the new machines get replicas
+	r.pause(DeadAfter + verdictDelay) // so that the new machines get replicas
 	r.observe()
 	for _, g := range r.live() {
 		for _, spared := range g.conf.Voters {
 			side := filter(r.machines,
 				func(m *machine) bool { return g.conf.IsVoter(m.ID) && m.ID != spared.ID })
-			if !r.bears(r.directory, true, side) {
+			if !r.keepsMajority(r.directory, true, side) {
 				continue
 			}
 			r.target = g
@@ -132,9 +132,9 @@ func (r *run) strandMajority(d dice) bool {
 			for _, m := range side {
 				r.drainAside(verb, m)
 			}
-			r.pause(DeadAfter + d.upTo(lateness))
-			r.insist(Command{Verb: Delete, Group: g.alias}, 2, d)
-			r.pause(clientPatience)
+			r.pause(DeadAfter + d.upTo(verdictDelay))
+			r.retryCommand(Command{Verb: Delete, Group: g.alias}, 2, d)
+			r.pause(clientTimeout)
 			return true
 		}
 	}
@@ -143,12 +143,12 @@ func (r *run) strandMajority(d dice) bool {
 
 // failReplica lets one replica panic once, while its machine runs on.
 func (r *run) failReplica(d dice) bool {
-	g, m := r.aim(d)
-	if g == nil || !m.runs() || !r.mayHarm(m) {
+	g, m := r.pickTarget(d)
+	if g == nil || !m.runs() || !r.awaitSafeToLose(m) {
 		return false
 	}
 	r.logf("%s of %s panics once", m.ID, g.name)
-	r.touch(m)
+	r.markChanged(m)
 	r.failing = replica{m.ID, g.name}
 	r.ask(write, g.alias, m)
 	r.pause(time.Second)
@@ -160,7 +160,7 @@ func (r *run) failReplica(d dice) bool {
 // pauseRepair pauses repair and balancing, until the next time that the system has to settle.
 func (r *run) pauseRepair(d dice) bool {
 	r.paused = true
-	return r.insist(Command{Verb: Pause}, 1, d)
+	return r.retryCommand(Command{Verb: Pause}, 1, d)
 }
 
 // leaderOf returns the machine that leads g, which may be the directory group. It returns nil if there is no leader.

@@ -14,7 +14,7 @@ var soundLink = transport.Link{DelayMin: time.Millisecond, DelayMax: 20 * time.M
 func (r *run) setLinks(bad bool, link func(from, to *machine) transport.Link) {
 	r.badLinks, r.flawed = bad, map[[2]*machine]transport.Link{}
 	for _, from := range r.machines {
-		r.touch(from)
+		r.markChanged(from)
 		for _, to := range r.machines {
 			if from == to {
 				continue
@@ -71,7 +71,7 @@ func (r *run) split(d dice) bool {
 
 // cutOneWay cuts all outgoing or all incoming links of a machine, or random links in one direction.
 func (r *run) cutOneWay(d dice) bool {
-	_, m := r.aim(d)
+	_, m := r.pickTarget(d)
 	r.cutLinks(d, pick(d, []func(from, to *machine) bool{
 		func(from, _ *machine) bool { return from == m },
 		func(_, to *machine) bool { return to == m },
@@ -92,7 +92,7 @@ func (r *run) garble(d dice) bool {
 
 // freeze delays a machine's messages and blocks its state machines, as if the process were paused.
 func (r *run) freeze(d dice) bool {
-	_, m := r.aim(d)
+	_, m := r.pickTarget(d)
 	if m == nil || !m.runs() {
 		return false
 	}
@@ -117,7 +117,7 @@ func (r *run) cutOneLink(d dice) bool {
 	if !r.settle() {
 		return false
 	}
-	g, b := r.aim(d)
+	g, b := r.pickTarget(d)
 	if g == nil {
 		return false
 	}
@@ -141,7 +141,7 @@ func (r *run) cutOneLink(d dice) bool {
 	if !joiner && !d.oneIn(3) {
 		r.addMachine(d)
 	}
-	r.pause(d.upTo(lateness))
+	r.pause(d.upTo(verdictDelay))
 	r.checkServed(filter(r.machines, (*machine).serves))
 	return a != b
 }

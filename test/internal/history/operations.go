@@ -138,14 +138,14 @@ func (r *run) replaceMachine(d dice) bool {
 	}
 	r.pause(d.upTo(5 * time.Second))
 	if r.Unattended {
-		if r.mayHarm(old) {
-			r.scrap(old, true)
+		if r.awaitSafeToLose(old) {
+			r.decommission(old, true)
 		}
 		return true
 	}
 	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0) // execute checks the result
 	if old.drained && d.oneIn(2) {
-		r.scrap(old, true)
+		r.decommission(old, true)
 	}
 	return true
 }
@@ -213,21 +213,21 @@ func (r *run) restore(machines []*machine) {
 
 func (r *run) loseMachine(d dice) bool {
 	m := pick(d, filter(r.machines, (*machine).exists))
-	if m == nil || !r.mayHarm(m) {
+	if m == nil || !r.awaitSafeToLose(m) {
 		return false
 	}
-	r.scrap(m, false)
+	r.decommission(m, false)
 	return true
 }
 
 // loseZone destroys the machines of a zone, and later starts a new one there.
 func (r *run) loseZone(d dice) bool {
 	victims := r.zone(d)
-	if len(victims) == 0 || !r.mayHarm(victims...) {
+	if len(victims) == 0 || !r.awaitSafeToLose(victims...) {
 		return false
 	}
 	for _, m := range victims {
-		r.scrap(m, false)
+		r.decommission(m, false)
 	}
 	r.pause(d.pause())
 	r.add(victims[0].Zone, d)
@@ -238,7 +238,7 @@ func (r *run) loseDisk(d dice) bool {
 	// To an autopilot, a removed machine with an empty disk is a new one.
 	m := pick(d, filter(r.machines,
 		func(m *machine) bool { return m.up && !(r.Unattended && m.closed) }))
-	if m == nil || !r.mayHarm(m) {
+	if m == nil || !r.awaitSafeToLose(m) {
 		return false
 	}
 	r.halt(m, false)
@@ -255,7 +255,7 @@ func (r *run) readdress(d dice) bool {
 		return false
 	}
 	if !r.Unattended {
-		if movers = []*machine{pick(d, movers)}; !r.mayHarm(movers...) {
+		if movers = []*machine{pick(d, movers)}; !r.awaitSafeToLose(movers...) {
 			return false
 		}
 	}
@@ -303,7 +303,7 @@ func (r *run) install(m *machine, version uint32) {
 func (r *run) switchOff(d dice) bool {
 	m := pick(d, filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }))
 	if m != nil {
-		r.scrap(m, d.oneIn(2))
+		r.decommission(m, d.oneIn(2))
 	}
 	return m != nil
 }

@@ -36,7 +36,7 @@ func (r *run) roll(d dice, do func(*machine)) bool {
 		if !r.awaitProbes() {
 			return false
 		}
-		if g := r.frail(true, m); g != nil {
+		if g := r.endangeredGroup(true, m); g != nil {
 			r.failf(probeIsTrue, "all machines are ready, but %s has no majority without %s: %v", g.name,
 				m.ID, g.conf)
 			r.describe()
@@ -63,7 +63,7 @@ func (r *run) upgradeByProbe(d dice) bool {
 	}
 	r.upgradeRest()
 	lags := func(g *group) bool { return g != r.broken && g.conf.Version != newVersion }
-	if !r.await(3*lateness, func() bool { return !slices.ContainsFunc(r.live(), lags) }) {
+	if !r.await(3*verdictDelay, func() bool { return !slices.ContainsFunc(r.live(), lags) }) {
 		r.failf(everythingEnds, "after an upgrade, %s keeps its version", filter(r.live(), lags)[0].name)
 	}
 	return true

@@ -150,7 +150,7 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 func (r *run) write(g *group, n *node.Node) (err error) {
 	g.writes++
 	text := fmt.Sprint(g.tag, g.writes)
-	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	r.unlocked(func() { _, err = n.Apply(ctx, []byte(text)) })
 	switch raft.OutcomeOf(err) {

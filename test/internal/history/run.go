@@ -28,7 +28,7 @@ type Failure struct{ Checker, Text string }
 
 // verdictDelay is how long the health verdict may be wrong after a fault or a recovery. According to
 // docs/ASSUMPTIONS.md, that is 9 election timeouts and some round trips.
-const lateness = 10 * time.Second
+const verdictDelay = 10 * time.Second
 
 // run is one history in progress. Every goroutine holds mu, except while it waits.
 type run struct {
@@ -51,8 +51,8 @@ type run struct {
 	// arrived has the group in which each item was applied.
 	arrived map[int]*group
 	// commandsToRetry are the commands for names that have failed, and must be repeated.
-	owed    []Command
-	backups []*call
+	commandsToRetry []Command
+	backups         []*call
 	// moved is the time of the last membership change of any group.
 	moved time.Time
 	// changes passes committed membership changes to strikeMove.
@@ -198,7 +198,7 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) { // otherwise groups would mostly have no quorum
 			r.bringBack(own)
 		}
-		r.repeatOwed(own)
+		r.retryFailedCommands(own)
 	}
 	return r.finish(stopWriting)
 }
@@ -209,8 +209,8 @@ func newRun(seed uint64, open func(Program) System) *run {
 		panicked: map[replica]bool{}, changes: make(chan change), choices: newDice(seed, 1<<32),
 		receiver: newDice(seed, 1<<32+1), delivered: map[uint64]bool{}, rings: map[uint64]bool{}}
 	r.judge = judge{records: map[raft.GroupID]record{}, writes: map[int]*call{},
-		staleFor: lateness + lateness/2, Excuse: r.Excuse}
-	r.effects = effects{items: map[int]bool{}, histories: map[string]*course{}}
+		staleFor: verdictDelay + verdictDelay/2, Excuse: r.Excuse}
+	r.effects = effects{items: map[int]bool{}, histories: map[string]*eventHistory{}}
 	r.Counts = map[string]int{}
 	r.system = open(r)
 	if r.Traits = r.system.Traits(); r.Directed {
@@ -241,7 +241,7 @@ func (r *run) setUp(d dice) {
 	if r.Directed {
 		r.foundDirectory()
 		for _, name := range names[:len(names)-1] {
-			r.insist(Command{Verb: Create, Group: name}, 1, d)
+			r.retryCommand(Command{Verb: Create, Group: name}, 1, d)
 		}
 		r.pause(time.Second)
 		return
@@ -366,7 +366,7 @@ func (d dice) upTo(limit time.Duration) time.Duration {
 // health verdict to settle, or long enough for an autopilot to declare a machine dead.
 func (d dice) pause() time.Duration {
 	return pick(d, []time.Duration{0, d.upTo(time.Second), d.upTo(time.Second),
-		d.upTo(5 * time.Second), lateness + d.upTo(3*time.Second), lateness + d.upTo(20*time.Second)})
+		d.upTo(5 * time.Second), verdictDelay + d.upTo(3*time.Second), verdictDelay + d.upTo(20*time.Second)})
 }
 
 // pick returns one of a list, or zero if that is empty.

@@ -23,7 +23,7 @@ func (r *run) settle() bool {
 }
 
 func (r *run) resume() {
-	if r.paused && !r.insist(Command{Verb: Resume}, 5, r.choices) {
+	if r.paused && !r.retryCommand(Command{Verb: Resume}, 5, r.choices) {
 		r.failf(everythingEnds, "without faults, repair can't be resumed")
 	}
 	r.paused = false
@@ -34,29 +34,29 @@ func (r *run) resume() {
 // system can't tell them from a partition, or needs them for a deletion or a restore.
 func (r *run) awaitMending(quiet time.Duration) {
 	mended := func() bool {
-		for _, c := range slices.Clone(r.owed) {
-			r.insist(c, 1, r.choices)
+		for _, c := range slices.Clone(r.commandsToRetry) {
+			r.retryCommand(c, 1, r.choices)
 		}
 		r.learnNames()
 		return len(r.Failures) > 0 ||
-			len(r.owed) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
+			len(r.commandsToRetry) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
 	}
 	restores := func(c Command) bool { return c.Verb == Restore }
-	if r.Excuse(checkers.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.owed, restores)) {
+	if r.Excuse(checkers.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.commandsToRetry, restores)) {
 		r.upgradeRest()
 	}
 	silent := filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
-	if r.Excuse(checkers.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
+	if r.Excuse(checkers.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+verdictDelay, mended)) {
 		r.retireGone()
 	}
 	ends := func(c Command) bool { return c.Verb != Create }
-	if r.Excuse(checkers.MissedDeletion, len(silent) > 0 && slices.ContainsFunc(r.owed, ends) &&
-		!r.await(DeadAfter+lateness, mended) && slices.ContainsFunc(r.owed, ends)) {
+	if r.Excuse(checkers.MissedDeletion, len(silent) > 0 && slices.ContainsFunc(r.commandsToRetry, ends) &&
+		!r.await(DeadAfter+verdictDelay, mended) && slices.ContainsFunc(r.commandsToRetry, ends)) {
 		r.retireGone()
 	}
 	if !r.await(mendingLimit, mended) {
 		r.failf(everythingEnds, "without faults, %v are not done, the last change of members was %v "+
-			"ago, and %s", r.owed, time.Since(r.moved), r.remains())
+			"ago, and %s", r.commandsToRetry, time.Since(r.moved), r.remains())
 		r.describe()
 	}
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })

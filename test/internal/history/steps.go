@@ -37,8 +37,8 @@ func PlayCrash(c Crash, open func(Program) System) Result {
 		r.add(zones[i%len(zones)], d)
 	}
 	r.foundDirectory()
-	r.insist(Command{Verb: Create, Group: "g1"}, 1, d)
-	if r.pause(lateness); len(r.live()) == 1 && r.mayHarm() {
+	r.retryCommand(Command{Verb: Create, Group: "g1"}, 1, d)
+	if r.pause(verdictDelay); len(r.live()) == 1 && r.awaitSafeToLose() {
 		r.crash(c, d)
 	} else {
 		r.failf(everythingEnds, "without faults, g1 has not become whole")
@@ -86,7 +86,7 @@ func (r *run) crash(c Crash, d dice) {
 	if c.Returns {
 		r.halt(leader, false)
 	} else {
-		r.scrap(leader, false)
+		r.decommission(leader, false)
 	}
 	r.spawn(func() { r.keepAsking(working, d) })
 	r.pause(d.upTo(8 * time.Second))

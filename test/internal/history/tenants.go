@@ -14,22 +14,22 @@ import (
 
 // someName usually returns the name of the group that the faults target, and sometimes a random name.
 func (r *run) someName(d dice) raft.GroupID {
-	if g, _ := r.aim(d); g != nil && !d.oneIn(4) {
+	if g, _ := r.pickTarget(d); g != nil && !d.oneIn(4) {
 		return g.alias
 	}
 	return pick(d, names)
 }
 
-func (r *run) giveAnywhere(c Command, d dice) bool {
+func (r *run) startCommandAnywhere(c Command, d dice) bool {
 	via := r.anywhere(d)
 	if via != nil {
 		c.From = via.ID
 	}
-	return via != nil && r.give(c, d)
+	return via != nil && r.startCommand(c, d)
 }
 
 // retryCommand runs a command through random machines, up to tries times, and reports whether it succeeded.
-func (r *run) insist(c Command, tries int, d dice) bool {
+func (r *run) retryCommand(c Command, tries int, d dice) bool {
 	for ; tries > 0 && r.anywhere(d) != nil; tries-- {
 		if c.From = r.anywhere(d).ID; r.execute(r.begin(c), 0) == nil {
 			return true
@@ -41,7 +41,7 @@ func (r *run) insist(c Command, tries int, d dice) bool {
 
 func (r *run) createByName(d dice) bool {
 	c := Command{Verb: Create, Group: pick(d, names)}
-	return r.giveAnywhere(c, d) && (!d.oneIn(3) || r.giveAnywhere(c, d))
+	return r.startCommandAnywhere(c, d) && (!d.oneIn(3) || r.startCommandAnywhere(c, d))
 }
 
 func (r *run) deleteByName(d dice) bool {
@@ -51,7 +51,7 @@ func (r *run) deleteByName(d dice) bool {
 func (r *run) createAndDelete(d dice) (given bool) {
 	name := r.someName(d)
 	for range 2 + d.IntN(3) {
-		given = r.giveAnywhere(Command{Verb: pick(d, []Verb{Create, Delete}), Group: name}, d)
+		given = r.startCommandAnywhere(Command{Verb: pick(d, []Verb{Create, Delete}), Group: name}, d)
 		r.pause(d.upTo(300 * time.Millisecond))
 	}
 	return given
@@ -61,8 +61,8 @@ func (r *run) createAndDelete(d dice) (given bool) {
 func (r *run) reuseName(d dice) bool { return r.reuse(r.someName(d), d) }
 
 func (r *run) reuse(name raft.GroupID, d dice) bool {
-	return r.insist(Command{Verb: Delete, Group: name}, 2, d) &&
-		r.insist(Command{Verb: Create, Group: name}, 2, d)
+	return r.retryCommand(Command{Verb: Delete, Group: name}, 2, d) &&
+		r.retryCommand(Command{Verb: Create, Group: name}, 2, d)
 }
 
 func (r *run) backUp(name raft.GroupID, d dice) bool {
@@ -71,7 +71,7 @@ func (r *run) backUp(name raft.GroupID, d dice) bool {
 		return false
 	}
 	c := r.open(backup, name, via.ID)
-	ctx, cancel := context.WithTimeout(context.Background(), lateness)
+	ctx, cancel := context.WithTimeout(context.Background(), verdictDelay)
 	defer cancel()
 	var archive []byte
 	var err error
@@ -98,16 +98,16 @@ func (r *run) restoreBackup(d dice) bool {
 	case 0:
 		c.Group = pick(d, names)
 	case 1:
-		r.insist(Command{Verb: Delete, Group: c.Group}, 1, d)
+		r.retryCommand(Command{Verb: Delete, Group: c.Group}, 1, d)
 	}
-	given := r.giveAnywhere(c, d)
+	given := r.startCommandAnywhere(c, d)
 	for range 4 {
 		r.pause(d.upTo(200 * time.Millisecond))
 		if m := r.anywhere(d); m != nil {
 			r.askAll(read, []*machine{m}, c.Group)
 		}
 	}
-	if g, _ := r.aim(d); g != nil && d.oneIn(3) {
+	if g, _ := r.pickTarget(d); g != nil && d.oneIn(3) {
 		r.strike(g, d)
 	} else if d.oneIn(2) {
 		r.holdCopy(d)
@@ -121,7 +121,7 @@ var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
 	c.call.source = c.source
-	r.owed = slices.DeleteFunc(r.owed,
+	r.commandsToRetry = slices.DeleteFunc(r.commandsToRetry,
 		func(other Command) bool { return other.Verb == c.Verb && other.Group == c.Group })
 	if c.Verb != Create {
 		c.ends = filter(r.groups, func(g *group) bool { return g.alias == c.Group })
@@ -138,7 +138,7 @@ func (r *run) endByName(c *command, err error) {
 		g.missed = g.missed || !g.deleted && r.mostAreRetired(g)
 	}
 	if r.close(c.call, err); err != nil {
-		r.owed = append(r.owed, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
+		r.commandsToRetry = append(r.commandsToRetry, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
 		return
 	}
 	if c.Deliver {
@@ -154,16 +154,16 @@ func (r *run) endByName(c *command, err error) {
 func (r *run) mostAreRetired(g *group) bool {
 	away := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
-		return m.retired && (m.troubled || time.Since(m.changed) < lateness)
+		return m.retired && (m.troubled || time.Since(m.changed) < verdictDelay)
 	}
-	return slices.ContainsFunc(r.inForce(g),
+	return slices.ContainsFunc(r.possibleConfigs(g),
 		func(c raft.Configuration) bool { return 2*len(filter(c.Voters, away)) > len(c.Voters) })
 }
 
 // retryFailedCommands starts the commands again that have failed, as the manual says.
-func (r *run) repeatOwed(d dice) {
-	for _, c := range slices.Clone(r.owed) {
-		r.giveAnywhere(c, d)
+func (r *run) retryFailedCommands(d dice) {
+	for _, c := range slices.Clone(r.commandsToRetry) {
+		r.startCommandAnywhere(c, d)
 	}
 }
 
@@ -174,7 +174,7 @@ func (r *run) tendSoundTenant(d dice) bool {
 	if g == nil {
 		return false
 	}
-	if !r.await(lateness, func() bool { return r.backUp(g.alias, d) }) || !r.reuse(g.alias, d) {
+	if !r.await(verdictDelay, func() bool { return r.backUp(g.alias, d) }) || !r.reuse(g.alias, d) {
 		r.failf(everythingEnds, "%s can't be backed up, deleted or created while %s is broken", g.alias,
 			r.broken.alias)
 		r.describe()
@@ -188,7 +188,7 @@ func (r *run) breakTenant(d dice) bool {
 	if !r.settle() {
 		return false
 	}
-	g, m := r.aim(d)
+	g, m := r.pickTarget(d)
 	if g == nil {
 		return false
 	}
@@ -200,12 +200,12 @@ func (r *run) breakTenant(d dice) bool {
 	r.checkServed(filter(r.machines, (*machine).serves))
 	if r.awaitProbes(); d.oneIn(2) {
 		end := Command{Verb: Delete, Group: g.alias}
-		done := r.insist(end, 2, d)
+		done := r.retryCommand(end, 2, d)
 		silent := func(m *machine) bool { return m.gone && !m.retiredForSure }
 		if r.Excuse(checkers.MissedDeletion, !done && slices.ContainsFunc(r.machines, silent)) {
 			r.retireGone()
 		}
-		if !done && !r.insist(end, 2, d) {
+		if !done && !r.retryCommand(end, 2, d) {
 			r.failf(everythingEnds, "the broken group %s can't be deleted", g.name)
 		}
 		r.broken = nil
