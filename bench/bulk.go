@@ -23,10 +23,11 @@ import (
 type bulk struct {
 	dir      string
 	commands atomic.Uint64
-	restored atomic.Uint64 // the last entry of the snapshot that the state began with
+	// restored is the last index of the latest restored snapshot.
+	restored atomic.Uint64
 }
 
-const growCommand = "grow" // and the size, 8 bytes
+const growCommand = "grow" // followed by the size, in 8 bytes
 
 func growBy(size int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(growCommand), uint64(size))
@@ -59,7 +60,7 @@ func (b *bulk) write(from io.Reader) error {
 	return os.Rename(b.path()+".new", b.path())
 }
 
-// Snapshot pins the state: the count, and the file by an open descriptor.
+// Snapshot captures the state: it copies the count, and keeps the file open.
 func (b *bulk) Snapshot() (fsm.Saver, error) {
 	f, err := os.Open(b.path())
 	if err != nil {

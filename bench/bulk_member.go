@@ -12,12 +12,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bulkMember is a member whose state is a large file. It takes snapshots only when it is asked to,
-// and then keeps no log.
+// bulkMember is a member whose state is a large file. It takes snapshots only on request, and keeps no log entries
+// behind a snapshot.
 type bulkMember struct {
 	jraft
-	addr  string
-	limit int64 // see request.Bytes
+	addr string
+	// limit is the member's node.SnapshotPolicy.BytesPerSecond.
+	limit int64
 	state bulk
 }
 

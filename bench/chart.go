@@ -61,17 +61,17 @@ func (c *chart) legend(x, y float64, names []string) {
 const (
 	chartMargin = 20
 	chartLeft   = 75
-	chartHead   = 70 // title and legend
+	chartHead   = 70 // the height of the title and the legend
 	plotHeight  = 260
 )
 
-// group is a cell in a chart of bars: one value for each name.
+// group is a cluster of bars in a bar chart, with one value for each name in the legend.
 type group struct {
 	label  string
 	values []float64
 }
 
-// drawBars draws shares: 1 is full height, unless one is larger.
+// drawBars draws a bar chart of ratios. The axis ends at 1, unless a value is larger.
 func drawBars(title string, names []string, groups []group) string {
 	c := &chart{width: 960, height: chartHead + plotHeight + 45}
 	c.text(chartMargin, 24, "title", title)
@@ -100,14 +100,13 @@ func drawBars(title string, names []string, groups []group) string {
 	return c.String()
 }
 
-// series is what a chart of latencies shows in a panel of its own.
+// series is the data of one panel in a latency chart.
 type series struct {
 	name  string
 	slots []slot
 }
 
-// drawLatencies draws the longest and the median latency over time, on a logarithmic scale that is
-// the same for all.
+// drawLatencies draws the longest and the median latency over time. All panels have the same logarithmic scale.
 func drawLatencies(title string, all []series) string {
 	c := &chart{width: 960, height: chartHead + len(all)*(plotHeight+60)}
 	c.text(chartMargin, 24, "title", title)

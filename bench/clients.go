@@ -20,18 +20,18 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// clientsID is the id of the process with the clients of three servers.
+// clientsID is the ID of the process that runs the clients, for systems whose members are servers.
 const clientsID = "clients"
 
-// clients is the system in that process. It sends each request to the next server in turn, as a
-// load balancer does, and as etcd's client does by itself. It repeats nothing.
+// clients is the system that runs in the clients' process. It sends requests to the servers round-robin, as a load
+// balancer or etcd's client does. It never retries.
 type clients struct {
 	system   string
 	servers  map[string]store // by id
 	next     atomic.Uint64
 	complain sync.Once
 
-	// Set for each load.
+	// prepare sets the following fields for each load.
 	targets []store
 	keys    int
 	keyed   bool
@@ -72,7 +72,7 @@ func (c *clients) start(peers []peer) error {
 	return nil
 }
 
-// prepare notes to which servers a load goes, and to how many keys.
+// prepare sets the servers and the number of keys that the next load uses.
 func (c *clients) prepare(r request) {
 	c.targets, c.keys, c.keyed = nil, r.Count, r.Cell.Kind == kindKeyed
 	for _, p := range r.Peers {
@@ -100,7 +100,7 @@ func (c *clients) count(err error) error {
 	return errCounted
 }
 
-// do puts each key once.
+// do handles opFill, by putting each key once.
 func (c *clients) do(r request) (a answer, err error) {
 	if r.Op != opFill {
 		return a, unknown(r)

@@ -16,8 +16,9 @@ type cluster struct {
 	peers   []peer
 	network *netproxy.Network
 
-	// Of servers.
-	clients *process // nil: they run in a member's process
+	// clients is the process that runs the clients if the members are servers. Otherwise it is nil, and the clients
+	// run in a member's process.
+	clients *process
 	keys    int
 }
 
@@ -68,8 +69,8 @@ func (c *cluster) relaunch(member int, o options) error {
 	return c.start(member, o)
 }
 
-// launch starts the process of one more member. Connections to it get the delays, in their two
-// directions.
+// launch starts the process of one more member. A proxy delays data that is sent to the member by there, and data that
+// the member returns on those connections by back.
 func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 	p, err := startMember(c.system, fmt.Sprintf("n%d", len(c.members)+1), o)
 	if err != nil {
@@ -114,8 +115,8 @@ func (c *cluster) leader() (*process, error) {
 
 const tries = 3
 
-// run measures a cell, and again if the leader has changed. A timeline is not measured again: that
-// would hide the longest pauses, which cause elections.
+// run measures a cell, and retries if the measurement fails, as it does when the leader changes. It does not retry a
+// timeline, because that would hide the longest pauses, which cause elections.
 func (c *cluster) run(one cell, o options) (m measurement, err error) {
 	for range tries {
 		var p *process
@@ -189,8 +190,8 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 
 const agreeWithin = 30 * time.Second
 
-// agree waits until every member has applied the same commands in the same order: each one that was
-// acknowledged, once, and none that nobody has sent.
+// agree waits until all members have applied the same commands in the same order, and the number of commands matches
+// the writes that the clients have sent.
 func (c *cluster) agree() error {
 	poll := time.NewTicker(5 * time.Millisecond)
 	defer poll.Stop()
@@ -203,7 +204,7 @@ func (c *cluster) agree() error {
 				return err
 			}
 			if a.Digest == nil {
-				return nil // it has no state machine
+				return nil // this system has no state machine
 			}
 			states = append(states, a)
 		}
@@ -236,7 +237,7 @@ func compareStates(members []answer) error {
 		"members have applied %+v", written, unknown, digests)
 }
 
-// usage adds up what the members have used.
+// usage adds up the resource usage of all members.
 func (c *cluster) usage() (sum usage, err error) {
 	if c.clients != nil {
 		a, err := c.clients.ask(request{Op: opUsage})

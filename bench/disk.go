@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// disk is the log of a member of ideal.
+// disk is the log file of a member of the system [ideal].
 type disk interface {
 	open(name string) error
 	// write returns once p is durable.

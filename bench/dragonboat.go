@@ -45,9 +45,9 @@ func (s *dragonboats) open(dir string, expert config.ExpertConfig) (string, erro
 	} {
 		logger.GetLogger(name).SetLevel(logger.ERROR)
 	}
-	// It would complain that the others stop before it does.
+	// Silence the transport, which would log errors when the other members stop first.
 	logger.GetLogger("transport").SetLevel(logger.CRITICAL)
-	// The library wants to know its address before it listens.
+	// Find a free port first, because dragonboat needs its address before it listens.
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -113,7 +113,7 @@ func (s *dragonboats) stop() error {
 	return nil
 }
 
-// dragonboatMachine is machine as that library wants it.
+// dragonboatMachine adapts machine to dragonboat's interface.
 type dragonboatMachine struct {
 	statemachine.IStateMachine // no snapshots are taken
 	*machine
@@ -128,7 +128,7 @@ func (m dragonboatMachine) Update(e statemachine.Entry) (statemachine.Result, er
 // Close implements statemachine.IStateMachine.
 func (m dragonboatMachine) Close() error { return nil }
 
-// tanCounter opens tan, and counts what it saves: each call with entries syncs one file.
+// tanCounter opens dragonboat's log store tan, and counts its syncs: each save with entries syncs one file.
 type tanCounter struct{ saved atomic.Uint64 }
 
 // Name implements config.LogDBFactory.

@@ -37,15 +37,16 @@ type etcd struct {
 	mu       sync.Mutex
 	incoming etcdInbox
 	accepted []net.Conn
-	wake     chan struct{} // of the loop: something has come in
-	quit     chan struct{}
-	ending   sync.WaitGroup
+	// wake signals the run loop that incoming has new input.
+	wake   chan struct{}
+	quit   chan struct{}
+	ending sync.WaitGroup
 
-	// Of the loop. Commands are committed in the order in which they were proposed, because only one
-	// member has clients.
+	// Only the run loop uses waiting, term, kept and reads. The channels in waiting belong to the uncommitted
+	// proposals. Proposals commit in that order, because only one member has clients.
 	waiting []chan error
-	term    uint64 // in which waiting were appended
-	kept    uint64 // the log in memory begins here
+	term    uint64 // the term of the proposals in waiting
+	kept    uint64 // the index at which the in-memory log was last compacted
 	reads   etcdReads
 
 	leading atomic.Bool
@@ -68,8 +69,8 @@ type etcdConn struct {
 	out *bufio.Writer
 }
 
-// The settings of etcd's server. It keeps 5000 entries in memory for slow followers. Here no
-// snapshots are installed, so a leader keeps what any follower still needs.
+// These are the settings of etcd's server, which keeps 5000 entries in memory for slow followers. This benchmark
+// installs no snapshots, so a leader also keeps all entries that a follower still needs.
 const (
 	etcdTick      = 100 * time.Millisecond
 	etcdElection  = 10
@@ -194,19 +195,19 @@ func (s *etcd) run() {
 			return
 		}
 		if err := s.drain(); err != nil {
-			log.Fatalln("etcd:", err) // what its server does, too
+			log.Fatalln("etcd:", err) // etcd's server also exits here
 		}
 	}
 }
 
-// step passes on what has come in.
+// step passes the queued messages, proposals and reads to raft.
 func (s *etcd) step() {
 	s.mu.Lock()
 	in := s.incoming
 	s.incoming = etcdInbox{}
 	s.mu.Unlock()
 	for _, m := range in.messages {
-		_ = s.raft.Step(m) // it may be too old
+		_ = s.raft.Step(m) // fails for a message that is too old
 	}
 	for _, p := range in.proposals {
 		if err := s.raft.Propose(p.command); err != nil {
@@ -219,8 +220,8 @@ func (s *etcd) step() {
 	s.reads.advance(s.raft, nil)
 }
 
-// drain does what raft asks for. A leader writes to its disk while the followers write to theirs;
-// a follower answers when it has written.
+// drain handles all pending Ready values. A leader sends its messages before it writes, so that it writes in parallel
+// with the followers. A follower responds after it has written.
 func (s *etcd) drain() error {
 	for s.raft.HasReady() {
 		ready := s.raft.Ready()
@@ -253,7 +254,8 @@ func (s *etcd) drain() error {
 	return nil
 }
 
-// follow notes who leads. Nobody knows what becomes of the commands of an earlier term.
+// follow records whether this member leads. If the term has changed or the leader is lost, it fails the pending reads
+// and proposals, whose outcome is unknown.
 func (s *etcd) follow() {
 	now := s.raft.BasicStatus()
 	s.leading.Store(now.RaftState == eraft.StateLeader)
@@ -279,7 +281,7 @@ func (s *etcd) commit(e *raftpb.Entry) {
 
 func (s *etcd) send(messages []*raftpb.Message) {
 	for _, m := range messages {
-		// A broken connection is for the others to notice.
+		// Ignore errors: a broken connection looks like lost messages to the peer.
 		_, _ = protodelim.MarshalTo(s.conns[m.GetTo()].out, m)
 	}
 	for _, c := range s.conns {

@@ -14,13 +14,14 @@ func (s *etcd) read() error {
 	return <-done
 }
 
-// etcdReads serves readers as etcd's server does: one ReadIndex at a time, for all that have come
-// since the last one began.
+// etcdReads batches reads as etcd's server does. One ReadIndex request is in flight at a time, and it serves all
+// readers that have arrived since the previous request began.
 type etcdReads struct {
 	asking, next []chan error
 	requests     uint64
 	request      []byte
-	index        uint64 // the answer to it; 0: none yet
+	// index is the read index for the current request, or 0 until raft has returned it.
+	index uint64
 }
 
 func (r *etcdReads) advance(raft *eraft.RawNode, answers []eraft.ReadState) {

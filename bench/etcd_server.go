@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// etcdServer runs etcd's own program, and learns about it from its metrics.
+// etcdServer runs the real etcd server as a child process, and reads its state from its metrics.
 type etcdServer struct {
 	server
 	program string
-	command *exec.Cmd // nil: it does not run
+	command *exec.Cmd // nil while etcd is not running
 	metrics *http.Client
-	url     string // of the metrics
+	url     string // the base URL of the metrics endpoint
 }
 
 // findEtcd returns the version of the program, or why it can't be run.
@@ -55,7 +55,7 @@ func (s *etcdServer) start(peers []peer) error {
 		"--peer-trusted-ca-file", in("ca.crt"), "--peer-client-cert-auth")
 	// Later versions serve gRPC faster if HTTP has a port of its own.
 	const ownPort = "--listen-client-http-urls"
-	help, _ := exec.Command(s.program, "--help").CombinedOutput() // its status differs by version
+	help, _ := exec.Command(s.program, "--help").CombinedOutput() // the exit status differs by version
 	if s.url = url(s.self, portClients); strings.Contains(string(help), ownPort) {
 		s.url = url(s.self, portMetrics)
 		command.Args = append(command.Args, ownPort, s.url)
@@ -68,7 +68,7 @@ func (s *etcdServer) start(peers []peer) error {
 	return err
 }
 
-// metric returns 0 while etcd does not answer.
+// metric returns the value of one of etcd's metrics, or 0 if etcd does not answer.
 func (s *etcdServer) metric(name string) float64 {
 	r, err := s.metrics.Get(s.url + "/metrics")
 	if err != nil {
@@ -88,12 +88,12 @@ func (s *etcdServer) syncs() uint64 {
 	return uint64(s.metric("etcd_disk_wal_fsync_duration_seconds_count"))
 }
 
-// digest only counts the puts.
+// digest returns only the number of puts, because the metrics have no checksum.
 func (s *etcdServer) digest() digest {
 	return digest{Commands: uint64(s.metric("etcd_mvcc_put_total"))}
 }
 
-// usage is that of etcd, in place of this process's.
+// usage returns the CPU time of the etcd process, which is reported instead of this process's.
 func (s *etcdServer) usage() usage {
 	return usage{CPUNanos: uint64(s.metric("process_cpu_seconds_total") * float64(time.Second))}
 }
@@ -106,7 +106,7 @@ func (s *etcdServer) Close() error {
 		return nil
 	}
 	err := s.command.Process.Kill()
-	_ = s.command.Wait() // reports the signal
+	_ = s.command.Wait() // Wait only reports the kill signal
 	if s.command = nil; errors.Is(err, os.ErrProcessDone) {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// flooded says what became of the commands of a flood while it was measured.
+// flooded counts the outcomes of a flood's commands during the measurement.
 type flooded struct {
 	Seconds   float64 `json:"seconds"`
 	Submitted uint64  `json:"submitted"`
@@ -24,13 +24,13 @@ type flooded struct {
 }
 
 const (
-	floodWarm  = time.Second // until the queues are full
+	floodWarm  = time.Second // the warm-up, which fills the queues
 	floodBurst = 16
-	pause      = time.Millisecond // of those who have nothing to send now
+	pause      = time.Millisecond // the sleep of a sender that is ahead of its rate, or was refused
 )
 
-// flood submits commands at a rate for floodWarm and then for d, whatever becomes of them. Results
-// count when they arrive, of whatever command.
+// flood submits commands at a fixed rate without waiting for results, first for floodWarm and then for d. It counts
+// the results that arrive during d, including those of commands from the warm-up.
 func (s *jraft) flood(bytes int, rate float64, d time.Duration) flooded {
 	var submitted, applied, busy, failed atomic.Uint64
 	done := func(_ node.Result, err error) {
@@ -73,13 +73,13 @@ func (s *jraft) flood(bytes int, rate float64, d time.Duration) flooded {
 		Busy: after.Busy - before.Busy, Failed: after.Failed - before.Failed}
 }
 
-// single is a command of a client that is alone.
+// single is the timing of one command of a client that runs without any other load.
 type single struct {
 	At   time.Duration `json:"at"` // when it was first sent, since the client began
 	Took time.Duration `json:"took"`
 }
 
-// alone runs one client for d. It sends a refused command again, as clients do.
+// alone runs a single client for d. It retries a command that is refused with raft.ErrBusy, as real clients do.
 func (s *jraft) alone(bytes int, d time.Duration) (all []single, err error) {
 	command := make([]byte, bytes)
 	for begin := time.Now(); time.Since(begin) < d; {
@@ -99,11 +99,11 @@ func (s *jraft) alone(bytes int, d time.Duration) (all []single, err error) {
 
 // peak is the most memory that a process has used.
 type peak struct {
-	Resident uint64 `json:"resident"` // 0: not known on this system
+	Resident uint64 `json:"resident"` // 0 if the operating system does not report it
 	Heap     uint64 `json:"heap"`
 }
 
-// memoryWatch knows the peak since it was last asked, or first.
+// memoryWatch tracks the peak memory use between two calls of take.
 type memoryWatch struct {
 	heap    atomic.Uint64
 	started bool
@@ -113,7 +113,7 @@ const watchEvery = 10 * time.Millisecond
 
 func (w *memoryWatch) take() peak {
 	p := peak{residentPeak(), w.heap.Swap(0)}
-	// What was in use before must not count as the next peak.
+	// Free unused memory and reset the kernel's peak, so that earlier use does not count toward the next peak.
 	debug.FreeOSMemory()
 	_ = os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)
 	if !w.started {

@@ -12,26 +12,28 @@ import (
 
 const groupsWithin = 2 * time.Minute
 
-// pressCell is the load of the one busy group.
+// busyGroupCell is the load on the single busy group.
 var pressCell = cell{kindWrite, 16 << 10, 64}
 
-// trickleGap is the mean time between two writes to a group under the light load. Nearly every one
-// finds its group asleep.
+// trickleGap is the mean time between two writes to a group under the light load. It is so long that nearly every
+// write finds its group quiescent.
 const trickleGap = 20 * time.Second
 
-// idleWatch bounds how long the cost of sleeping groups is measured.
+// idleWatch limits how long the cost of quiescent groups is measured.
 const idleWatch = 4 * time.Second
 
-// fleet is three processes with a member of every group, on its way through the steps of -groups.
+// fleet is the three processes that -groups measures. Each process has a member of every group.
 type fleet struct {
 	cluster
 	o      options
 	result groupsResult
 
-	written, unknown uint64 // writes that no running process counts
+	// written and unknown count the acknowledged and the failed writes that opState of the running processes does not
+	// report.
+	written, unknown uint64
 }
 
-// groupsResult is what one fleet has shown.
+// groupsResult has the measurements of one fleet.
 type groupsResult struct {
 	System string `json:"system"`
 	Groups int    `json:"groups"`
@@ -41,21 +43,21 @@ type groupsResult struct {
 	LightPerSecond   float64       `json:"light_writes_per_s"`
 	LightCPUPerWrite float64       `json:"light_cpu_us_per_write"`
 	WritesPerSecond  float64       `json:"writes_per_s"`
-	P99              float64       `json:"p99_us"` // of the slowest process
+	P99              float64       `json:"p99_us"` // the highest p99 of any process
 	CPUPerWrite      float64       `json:"cpu_us_per_write"`
 	Failed           uint64        `json:"failed"`
 	IdleCores        float64       `json:"idle_cores"`
 	Goroutines       int           `json:"goroutines"`
 	LiveBytes        uint64        `json:"live_bytes"`
 
-	// Of this library only.
+	// The following fields are measured only for this library.
 	Failover      time.Duration `json:"failover_ns"`
 	Restart       time.Duration `json:"restart_ns"`
 	PressedBytes  uint64        `json:"pressed_bytes"`
-	PeakDiskBytes [2]int64      `json:"peak_disk_bytes"` // in each half of that time
+	PeakDiskBytes [2]int64      `json:"peak_disk_bytes"` // in each half of the busy group's load
 }
 
-// measureFleet takes a new fleet through all steps, and removes its data.
+// measureFleet runs all steps of -groups on a new fleet, and removes its data.
 func measureFleet(o options, system string, groups, round int) (_ groupsResult, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return groupsResult{}, err
@@ -79,7 +81,7 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 	return f.result, nil
 }
 
-// end ends the processes. They stop their groups first only if they have a profile to write.
+// end ends the processes. It stops their groups gracefully first only if they must write a profile.
 func (f *fleet) end() error {
 	return together(len(f.members), func(i int) (err error) {
 		if f.o.cpuProfile != "" || f.o.memProfile != "" {
@@ -128,7 +130,7 @@ func (f *fleet) census() ([]answer, error) {
 	})
 }
 
-// agree waits until all processes have applied the same, and no less than was acknowledged.
+// agree waits until all processes have applied the same commands, including all acknowledged writes.
 func (f *fleet) agree() error {
 	_, err := f.await(opState, func(states []answer) error {
 		states[0].Written += f.written
@@ -154,7 +156,7 @@ func (f *fleet) start() error {
 	return err
 }
 
-// trickle measures the light load. All CPU time of the processes counts, also what they need idle.
+// trickle measures the light load. It counts all CPU time of the processes, including their idle cost.
 func (f *fleet) trickle() error {
 	var written uint64
 	write := func(d time.Duration) error {
@@ -224,11 +226,11 @@ func (f *fleet) usageOf(step func() error) (usage, error) {
 	return after, err
 }
 
-// rest measures what the groups cost once they are asleep.
+// rest measures the CPU time, goroutines and memory that the groups use once they are quiescent.
 func (f *fleet) rest() error {
 	asleep := 6 * time.Second
 	if f.system == nameDragonboat {
-		asleep = 25 * time.Second // it waits for twenty election timeouts
+		asleep = 25 * time.Second // dragonboat quiesces after twenty election timeouts
 	}
 	<-time.After(cmp.Or(f.o.idle, asleep))
 	began := time.Now()
@@ -245,7 +247,8 @@ func (f *fleet) rest() error {
 	return err
 }
 
-// kill kills the last process while the groups sleep, and has the first one write to every group.
+// kill kills the last process while the groups are quiescent, and measures how long the first process takes to write
+// to every group.
 func (f *fleet) kill() error {
 	victim := f.members[members-1]
 	state, err := victim.ask(request{Op: opState})
@@ -264,7 +267,7 @@ func (f *fleet) kill() error {
 	return err
 }
 
-// restart starts it again on its data, and waits until it has caught up in every group.
+// restart restarts the killed process on its data, and waits until it has caught up in every group.
 func (f *fleet) restart() error {
 	began := time.Now()
 	if err := f.add(f.peers[members-1].Addr); err != nil {
@@ -278,7 +281,7 @@ func (f *fleet) restart() error {
 	return err
 }
 
-// press keeps one group busy beside the idle ones.
+// loadOneGroup keeps one group busy beside the idle groups, and measures the disk usage.
 func (f *fleet) press() error {
 	census, err := f.census()
 	if err != nil {

@@ -17,9 +17,8 @@ type groupsColumn struct {
 	results []groupsResult
 }
 
-// runGroups measures one fleet after the other, round by round: idle groups of one would disturb
-// the next. The first number of groups is for all systems, the others for the first system and the
-// baseline.
+// runGroups measures one fleet at a time, because the idle groups of one fleet would disturb another. It runs all
+// systems with the first number of groups, and only the first system and the baseline with the other numbers.
 func runGroups(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
 		idle: idleShare()}
@@ -61,7 +60,7 @@ func runGroups(o options, out, progress io.Writer) (err error) {
 	return s.show(o, out)
 }
 
-// groupsRows are shown as medians. An empty format stands for whole numbers.
+// groupsRows are the rows of the report, which shows medians. An empty format means a whole number.
 var groupsRows = []struct {
 	label, format string
 	value         func(groupsResult) float64

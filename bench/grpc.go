@@ -61,7 +61,7 @@ func measureGRPC(d time.Duration) (h histogram, err error) {
 				return err
 			}
 		}
-		for <-answered != number { // late answers of the other process
+		for <-answered != number { // skip late answers to earlier messages
 		}
 		return nil
 	})
@@ -69,7 +69,7 @@ func measureGRPC(d time.Duration) (h histogram, err error) {
 
 func dialGRPC(addr string) (*grpc.ClientConn, grpc.ClientStream, error) {
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithStaticConnWindowSize(grpcWindow)) // otherwise gRPC sends pings to find one
+		grpc.WithStaticConnWindowSize(grpcWindow)) // otherwise gRPC sends pings to size the window
 	if err != nil {
 		return nil, nil, err
 	}
@@ -79,7 +79,7 @@ func dialGRPC(addr string) (*grpc.ClientConn, grpc.ClientStream, error) {
 	return conn, stream, err
 }
 
-// runGRPC is the other process. It ends with its standard input.
+// runGRPC is the gRPC echo process for measureGRPC. It exits when its standard input is closed.
 func runGRPC(in io.Reader, out io.Writer) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -21,7 +21,7 @@ type hashicorp struct {
 	machine
 }
 
-// hashicorpLog counts what it stores: each call syncs one file.
+// hashicorpLog counts the calls of StoreLogs, each of which syncs one file.
 type hashicorpLog struct {
 	*wal.WAL
 	stored atomic.Uint64
@@ -79,7 +79,7 @@ func (s *hashicorp) start(peers []peer) (err error) {
 }
 
 const (
-	hashicorpBatch = 1024 // the most that it allows
+	hashicorpBatch = 1024 // the maximum that the library allows
 	hashicorpCache = 4 * hashicorpBatch
 )
 
@@ -95,7 +95,7 @@ func (s *hashicorp) stop() error {
 	return errors.Join(s.raft.Shutdown().Error(), s.transport.Close(), s.log.Close())
 }
 
-// hashicorpMachine is machine as that library wants it.
+// hashicorpMachine adapts machine to hashicorp/raft's interface.
 type hashicorpMachine struct {
 	hraft.FSM // no snapshots are taken
 	*machine

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	stepBits = 7 // 128 steps for each doubling: a value is known to 0.4 %
+	stepBits = 7 // 128 buckets for each doubling, so values are accurate to 0.4 %
 	steps    = 1 << stepBits
 	maxShift = 32 // the highest bucket is for 2^39 ns, about nine minutes, and more
 )
@@ -52,8 +52,8 @@ func (h *histogram) add(other *histogram) {
 	h.total += other.total
 }
 
-// percentile returns the smallest value that p per cent of the recorded ones do not exceed; 0 if
-// nothing was recorded.
+// percentile returns the smallest value that p percent of the recorded values do not exceed, or 0 if nothing was
+// recorded.
 func (h *histogram) percentile(p float64) time.Duration {
 	if h.total == 0 {
 		return 0

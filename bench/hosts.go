@@ -16,7 +16,8 @@ type host interface {
 	stop() error
 }
 
-// dragonboatHost has that library's default log, which groups share. Tan has files for each group.
+// dragonboatHost uses dragonboat's default log store, which all groups share. It does not use tan, which has separate
+// files for each group.
 type dragonboatHost struct {
 	dragonboats
 	sessions []*dclient.Session

@@ -19,10 +19,10 @@ type ideal struct {
 	lead     bool
 
 	mu      sync.Mutex
-	next    *idealBatch // being filled
+	next    *idealBatch // the batch that is being filled
 	sent    []*idealBatch
 	spare   []*idealBatch
-	durable [3]uint64 // the last batch, by member
+	durable [3]uint64 // for each member, the number of its last durable batch
 	err     error
 
 	wake    chan struct{}
@@ -32,7 +32,8 @@ type ideal struct {
 	calls   sync.Pool
 }
 
-// idealBatch is a frame: the length of the rest, a number, and each command after its length.
+// idealBatch is a batch of commands. Its frame has the length of the rest, the batch number, and each command preceded
+// by its length.
 type idealBatch struct {
 	number  uint64
 	frame   []byte
@@ -109,7 +110,7 @@ func (s *ideal) apply(cmd []byte) error {
 
 func newIdealBatch() *idealBatch { return &idealBatch{frame: make([]byte, idealHead, 1<<20)} }
 
-// take returns the batch that was being filled, and begins the next. It returns nil if it is empty.
+// take returns the batch that was being filled, and starts the next batch. It returns nil if the batch is empty.
 func (s *ideal) take() *idealBatch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +136,7 @@ func (s *ideal) run() {
 	for range s.wake {
 		b := s.take()
 		if b == nil {
-			continue // fail has emptied it
+			continue // fail has emptied the batch
 		}
 		for _, conn := range s.conns {
 			if _, err := conn.Write(b.frame); err != nil {

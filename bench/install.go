@@ -26,8 +26,9 @@ type installer struct {
 	size    int64
 	entries int
 	saves   int
-	third   string // the directory above the third member's
-	load    request
+	// third is the parent of the third member's data directory during installs.
+	third string
+	load  request
 }
 
 const late = members - 1
@@ -143,7 +144,8 @@ func (g *installer) catchUp(leader *process) error {
 	return nil
 }
 
-// writes prints the latency of the clients during a step, or without one for the time of -time.
+// writes prints the clients' latency while step runs, or for the duration of -time if step is nil. It returns how long
+// that took.
 func (g *installer) writes(leader *process, when string, step func() error) (time.Duration, error) {
 	load := g.load
 	if step == nil {
@@ -191,7 +193,7 @@ func (g *installer) install(leader *process) error {
 	if err != nil {
 		return err
 	}
-	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak}) // the first one resets it
+	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak}) // the first request resets the peak
 	if err != nil {
 		return err
 	}
@@ -237,7 +239,7 @@ func (g *installer) kills(leader *process) error {
 	if err == nil {
 		_, err = other.await("applying", func(r replica) bool { return r.Applied == at.Replica.Last })
 	}
-	if err == nil { // the same one on both
+	if err == nil { // take the same snapshot on both members
 		_, err = askAll([]*process{leader, other}, request{Op: opSnapshot})
 	}
 	began := time.Now()
@@ -263,7 +265,7 @@ func (g *installer) kills(leader *process) error {
 	return sameFile(other, p)
 }
 
-// killAt kills a process when so many bytes of the snapshot have arrived.
+// killAt kills victim once the third member has received the given number of snapshot bytes.
 func (g *installer) killAt(victim *process, bytes int64) error {
 	at, err := g.members[late].await("the fetch", func(r replica) bool { return r.Arrived >= bytes })
 	if err != nil {

@@ -78,7 +78,7 @@ func (s *jraft) stop() error {
 	return s.transport.Close()
 }
 
-// jraftMachine is machine as this library wants it.
+// jraftMachine adapts machine to fsm.StateMachine.
 type jraftMachine struct{ *machine }
 
 // Apply implements fsm.StateMachine.

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// jraftHost is node.Host with its defaults, and room for all groups.
+// jraftHost is node.Host with its defaults, except that MaxGroups allows for all groups.
 type jraftHost struct {
 	wire      wire
 	addr      string
@@ -55,7 +55,7 @@ func (h *jraftHost) leader(group int) (known, here bool) {
 func (h *jraftHost) applyTo(group int, cmd []byte) error {
 	began := time.Now()
 	_, err := h.nodes[group].Apply(context.Background(), cmd)
-	if err == nil && time.Since(began) > dragonboatTimeout { // the same patience for both
+	if err == nil && time.Since(began) > dragonboatTimeout { // apply the same timeout as for dragonboat
 		return context.DeadlineExceeded
 	}
 	return err

@@ -26,7 +26,7 @@ import (
 // kv is the state of a key-value service, written as the manual says.
 type kv struct {
 	Values  typed.Map[string, []byte]
-	Applied digest // of the puts
+	Applied digest // the digest of all puts
 }
 
 type pair struct {
@@ -34,12 +34,12 @@ type pair struct {
 	Value []byte
 }
 
-// keyRange are keys by their numbers, and the size of their values.
+// keyRange is a range of keys, by their numbers, and the size of their values.
 type keyRange struct{ First, Count, Bytes int }
 
 var errNoKey = service.Error(http.StatusNotFound, "there is no such key")
 
-// kvProgram is the application of that service, with its commands and queries.
+// kvProgram is the typed application of the key-value service, with its commands and queries.
 type kvProgram struct {
 	app     *typed.App[kv]
 	put     *typed.CommandOf[pair, raft.Index]
@@ -65,7 +65,7 @@ func (s *kv) put(e raft.Entry, p pair) (raft.Index, error) {
 	return e.Index, nil
 }
 
-// fill makes a large state sooner than clients could.
+// fill sets many keys in one command, which builds a large state faster than clients could.
 func (s *kv) fill(_ raft.Entry, r keyRange) (keys int, _ error) {
 	value, chance := make([]byte, r.Bytes), rand.NewChaCha8([32]byte{})
 	for i := range r.Count {
@@ -99,18 +99,18 @@ func (p kvProgram) routes(n *node.Node, mux *http.ServeMux) {
 	})
 }
 
-// kvServer is a member of that service. Its clients are in another process.
+// kvServer is a member of the key-value service. Its clients are in another process.
 type kvServer struct {
 	server
 	program kvProgram
-	node    atomic.Pointer[node.Node] // nil until it serves
+	node    atomic.Pointer[node.Node] // nil until the service is running
 	cancel  context.CancelFunc
 	ended   chan error
 }
 
 func newKVServer(o memberOptions) (system, error) {
 	var opts []typed.Option
-	if o.system != nameServiceClient { // by default a group remembers too few keys without an expiry for this rate of writes
+	if o.system != nameServiceClient { // the default limit on keys without an expiry is too low for this write rate
 		opts = append(opts, typed.KeyLimits(time.Minute, 1<<22, 0))
 	}
 	if o.system == nameServiceAtomic {
@@ -161,7 +161,7 @@ func (s *kvServer) syncs() uint64 {
 	return 0
 }
 
-// digest is zero while the member has no state to read.
+// digest returns the digest of the applied puts, or zero while the member has no state to read.
 func (s *kvServer) digest() digest {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -11,16 +11,19 @@ import (
 	"time"
 )
 
-// large is a service with many keys, on its way through the steps of -large.
+// large is the service with many keys that -large measures.
 type large struct {
 	*cluster
 	o        options
 	progress io.Writer
 	leader   *process
-	follower int // the member that is restarted, by its place
+	// follower is the index in members of the member that gets restarted.
+	follower int
 	column   []figure
-	failed   uint64 // writes
-	campaign uint64 // elections that the follower has begun in its earlier processes
+	// failed counts the failed writes.
+	failed uint64
+	// earlierCampaigns counts the elections that the follower started before its restarts.
+	campaign uint64
 }
 
 // runLarge measures one size after the other. It fails after an election or a failed write.
@@ -90,7 +93,7 @@ func (l *large) note(label, format string, args ...any) {
 	fmt.Fprintf(l.progress, "%d keys: %s: %s\n", l.keys, label, l.column[len(l.column)-1].value)
 }
 
-// campaigns returns how often a member has been a candidate.
+// campaigns returns how many elections all members together have started.
 func (l *large) campaigns() (uint64, error) {
 	sum := l.campaign
 	for _, p := range l.members {
@@ -145,7 +148,7 @@ func (l *large) underLoad() error {
 	return err
 }
 
-// verify repeats the comparison if it has left out a slow member.
+// verify compares the members' states, and repeats the comparison until it includes every member.
 func (l *large) verify() error {
 	return poll("the comparison of all states", func() (bool, error) {
 		a, err := l.leader.ask(request{Op: opVerify})
@@ -175,7 +178,8 @@ func (l *large) stopFollower() error {
 	return errors.Join(err, p.stop())
 }
 
-// catchUp waits until a member has its vote, and has applied what the leader had a moment before.
+// catchUp waits until a member has applied what the leader had applied at the previous poll, and all voters count
+// toward the quorum.
 func (l *large) catchUp(member int) error {
 	var leader answer
 	return poll("catching up", func() (bool, error) {
@@ -189,7 +193,7 @@ func (l *large) catchUp(member int) error {
 	})
 }
 
-// pause times the call of the state machine for which commands wait when a snapshot begins.
+// pause measures the state machine's Snapshot call, which blocks commands when a snapshot begins.
 func (l *large) pause() error {
 	var pauses []float64
 	for range 21 {
@@ -203,7 +207,7 @@ func (l *large) pause() error {
 	return nil
 }
 
-// restore starts the follower from a snapshot that has the whole log, without a load.
+// restore measures how long the follower takes to start from a snapshot that covers its whole log, without any load.
 func (l *large) restore() error {
 	_, err := l.members[l.follower].ask(request{Op: opSnapshot})
 	if err = cmp.Or(err, l.stopFollower()); err != nil {

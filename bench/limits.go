@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// limitsTime is enough for medians.
+// limitsTime caps the measurement of the machine's limits. It is long enough for medians.
 const limitsTime = 2 * time.Second
 
 // measureLimits measures the disk and the network, which bound every system on this machine.
@@ -86,8 +86,8 @@ func atOnce(writers *[members]syncWriter, end time.Time) {
 	}
 }
 
-// free lets each writer continue as soon as it is done. So the disk always has three syncs to do
-// that started at different times, like those of members that share a disk.
+// free lets each writer continue as soon as it is done. So the disk always has three syncs pending that started at
+// different times, as with members that share a disk.
 func free(writers *[members]syncWriter, end time.Time) {
 	var all sync.WaitGroup
 	for i := range writers {
@@ -102,7 +102,8 @@ func free(writers *[members]syncWriter, end time.Time) {
 
 type syncWriter struct {
 	file vfs.File
-	size int64 // of a file to overwrite; 0: append
+	// size is the size of the file to overwrite, or 0 to append.
+	size int64
 	at   int64
 	buf  [syncBytes]byte
 	took histogram
@@ -128,9 +129,8 @@ const (
 	idleTime       = 300 * time.Microsecond
 )
 
-// measureRoundTrips exchanges messages with another process. Before each one it is idle for a
-// while, like a member that waits for its disk: the other process, and its processor, have to wake
-// up.
+// measureRoundTrips measures TCP round trips to another process. Before each message it sleeps for idle, like a member
+// that waits for its disk, so that the other process and its processor have to wake up.
 func measureRoundTrips(d, idle time.Duration) (h histogram, err error) {
 	p, err := startProcess("echo", echoCommand)
 	if err != nil {
@@ -166,7 +166,7 @@ func measureTrips(d, idle time.Duration, trip func(buf []byte) error) (h histogr
 	return h, nil
 }
 
-// runEcho is the other process. It ends with the connection, or with its standard input.
+// runEcho is the echo process for measureRoundTrips. It exits when the connection or its standard input is closed.
 func runEcho(in io.Reader, out io.Writer) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,16 +12,16 @@ import (
 type load struct {
 	cell    cell
 	system  system
-	spread  time.Duration // see request
+	spread  time.Duration // the time within which the clients start
 	pause   time.Duration
 	phase   atomic.Int32
 	clients []*client
 	running sync.WaitGroup
 	over    chan struct{} // closed when every client has ended
 
-	timeline *timeline // nil: not wanted
-	began    time.Time // of phaseMeasured
-	before   uint64    // operations until then
+	timeline *timeline // nil unless a timeline was requested
+	began    time.Time // when phaseMeasured began
+	before   uint64    // the operations completed before phaseMeasured
 }
 
 const (
@@ -36,13 +36,13 @@ type client struct {
 	ops     atomic.Uint64
 	_       [56]byte
 	written uint64
-	failed  uint64    // see errCounted
-	writes  histogram // of phaseMeasured
+	failed  uint64    // the requests that failed with errCounted
+	writes  histogram // latencies during phaseMeasured
 	reads   histogram
-	err     error // why it stopped
+	err     error // why the client stopped
 }
 
-// errCounted is a failure that belongs to the result. Any other ends the measurement.
+// errCounted is a failed request that is counted in the result. Any other error ends the measurement.
 var errCounted = errors.New("the request has failed")
 
 func startLoad(s system, r request) *load {
@@ -133,13 +133,13 @@ type sample struct {
 	OpsPerSecond float64 `json:"ops_per_s"`
 	P50          float64 `json:"p50_us"`
 	P99          float64 `json:"p99_us"`
-	Max          float64 `json:"max_us,omitempty"` // of writes
-	// Of a mixed cell, whose P50 and P99 are of writes.
+	Max          float64 `json:"max_us,omitempty"` // the longest write
+	// ReadP50 and ReadP99 are set only for a mixed cell, whose P50 and P99 cover the writes.
 	ReadP50 float64 `json:"read_p50_us,omitempty"`
 	ReadP99 float64 `json:"read_p99_us,omitempty"`
 }
 
-// record begins to record latencies, unless it has.
+// record starts recording latencies, unless recording has already started.
 func (l *load) record() {
 	if l.began.IsZero() {
 		l.began, l.before = time.Now(), l.ops()
@@ -171,8 +171,8 @@ func (l *load) measure(d time.Duration) (sample, error) {
 	return s, nil
 }
 
-// awaitSample prolongs a measurement until a request has begun and ended within it: one pause of
-// the disk may outlast a short one. Each client may have completed a request from before.
+// awaitSample prolongs a measurement until at least one request has begun and ended within it, because a disk stall
+// may outlast a short measurement. The first request that each client completes may have begun earlier.
 func (l *load) awaitSample(before uint64, step time.Duration) {
 	giveUp := time.After(10 * time.Second)
 	for l.ops()-before <= uint64(len(l.clients)) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// The first argument of the processes that the benchmark starts.
+// These are the subcommands with which the benchmark starts its child processes.
 const (
 	memberCommand = "member"
 	echoCommand   = "echo"

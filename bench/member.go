@@ -14,24 +14,29 @@ import (
 // request tells a member's process what to do. It is one line of JSON on standard input. When the
 // input ends the process ends, so that no member is left when the benchmark dies.
 type request struct {
-	Op    string        `json:"op"`
-	Peers []peer        `json:"peers,omitempty"` // of opStart and opAdd; of opLoad: the servers
-	Cell  cell          `json:"cell"`            // of opLoad, opFlood and opAlone
-	For   time.Duration `json:"for,omitempty"`   // of opLoad: to warm up; of the others: to measure
-	Rate  float64       `json:"rate,omitempty"`  // of opFlood and opAdd: commands in a second
-	// Of opLoad: opMeasure also answers with the latencies over time.
+	Op string `json:"op"`
+	// Peers are the members for opStart, the new voter for opAdd, and the servers for opLoad.
+	Peers []peer `json:"peers,omitempty"`
+	// Cell describes the load for opLoad, opFlood, opAlone and the other requests that write.
+	Cell cell `json:"cell"`
+	// For is the warm-up time for opLoad, and the measurement time for other requests.
+	For time.Duration `json:"for,omitempty"`
+	// Rate is the number of commands per second for opFlood and opAdd.
+	Rate float64 `json:"rate,omitempty"`
+	// Timeline, in opLoad, makes the following opMeasure also return the latencies over time.
 	Timeline bool `json:"timeline,omitempty"`
-	// Of opLoad and opMeasure: this member may be a follower, which forwards the load.
+	// Forward, in opLoad and opMeasure, allows the member to be a follower, which forwards the load.
 	Forward bool `json:"forward,omitempty"`
-	// Of opLoad: the clients begin within this time. In lockstep they would all share one request.
+	// Spread, in opLoad, is the time within which the clients start. In lockstep they would all share one round trip.
 	Spread time.Duration `json:"spread,omitempty"`
-	// Of opStart: jraft runs with LeaseReads.
+	// Leases, in opStart, runs jraft with LeaseReads.
 	Leases bool `json:"leases,omitempty"`
-	// Of opLoad: each client waits so long between two requests.
+	// Pause, in opLoad, is how long each client waits between two requests.
 	Pause time.Duration `json:"pause,omitempty"`
-	// Of opFill: commands or keys. Of opLoad: the keys that the clients of servers use.
+	// Count is the number of commands or keys for opFill. For opLoad, it is the number of keys that the clients of
+	// servers use.
 	Count int `json:"count,omitempty"`
-	// Of opGrow: the state's size. Of opStart: node.SnapshotPolicy.BytesPerSecond of a bulkMember.
+	// Bytes is the size of the state for opGrow. For opStart, it is a bulkMember's node.SnapshotPolicy.BytesPerSecond.
 	Bytes int64 `json:"bytes,omitempty"`
 }
 
@@ -39,8 +44,8 @@ const (
 	opStart   = "start"
 	opState   = "state"
 	opLoad    = "load"    // starts the clients, and answers once they are warm
-	opRecord  = "record"  // begins the sample before opMeasure
-	opMeasure = "measure" // answers with the sample; the clients have ended
+	opRecord  = "record"  // starts recording latencies before opMeasure
+	opMeasure = "measure" // stops the clients, and answers with the sample
 	opUsage   = "usage"
 	opPeak    = "peak"   // see memoryWatch
 	opFlood   = "flood"  // see jraft.flood
@@ -53,7 +58,7 @@ const (
 	opPress   = "press"   // see sharded.press
 	opStop    = "stop"
 
-	opStatus   = "status" // answers with the replica
+	opStatus   = "status" // answers with answer.Replica
 	opSnapshot = "snapshot"
 	opFill     = "fill"
 	opGrow     = "grow" // see bulk
@@ -64,21 +69,21 @@ const (
 
 func unknown(r request) error { return fmt.Errorf("unknown request %q", r.Op) }
 
-// replica says how far a member of this library has come.
+// replica is the progress of a member of this library.
 type replica struct {
 	Last, Applied uint64
-	Snapshot      uint64 // the last entry of the newest snapshot
-	Bytes         int64  // its size
-	Arrived       int64  // bytes of the snapshot that is being installed
-	Restored      uint64 // the last entry of the snapshot that the state began with
-	NoVote        int    // voters that have lost their log
-	Elections     uint64 // in which it was a candidate
+	Snapshot      uint64 // the last index of the newest snapshot
+	Bytes         int64  // the size of that snapshot
+	Arrived       int64  // the bytes received of the snapshot that is being installed
+	Restored      uint64 // the last index of the latest restored snapshot
+	NoVote        int    // the number of voters that have lost their log
+	Elections     uint64 // the elections in which the member was a candidate
 
-	Sum    uint32 // of opSum
-	Agreed int    // of opVerify: members
+	Sum    uint32 // for opSum, the checksum of the state
+	Agreed int    // for opVerify, the number of members that agree
 }
 
-// answer is one line of JSON on standard output.
+// answer is a process's response to a request. It is one line of JSON on standard output.
 type answer struct {
 	Error  string `json:"error,omitempty"`
 	Addr   string `json:"addr,omitempty"`
@@ -86,22 +91,23 @@ type answer struct {
 	Sample sample `json:"sample"`
 	Usage  usage  `json:"usage"`
 
-	// Of opState. The writes are those that this member's clients have sent since it started.
-	Digest  *digest `json:"digest,omitempty"` // nil: the system has no state machine
+	// Digest, Written and Unknown answer opState. They count the writes that this member's clients have sent since it
+	// started.
+	Digest  *digest `json:"digest,omitempty"` // nil if the system has no state machine
 	Written uint64  `json:"written,omitempty"`
 	Unknown uint64  `json:"unknown,omitempty"` // failed, but may have been written
 
-	Timeline []slot        `json:"timeline,omitempty"` // of opMeasure
-	Took     time.Duration `json:"took,omitempty"`     // of opAdd and opPin
-	Attempts attempts      `json:"attempts,omitzero"`  // of opStatus, from the clients of -sustain
+	Timeline []slot        `json:"timeline,omitempty"` // answers opMeasure
+	Took     time.Duration `json:"took,omitempty"`     // answers opAdd and opPin
+	Attempts attempts      `json:"attempts,omitzero"`  // answers opStatus in the clients' process of -sustain
 	Replica  replica       `json:"replica,omitzero"`
 	Hosted   hosted        `json:"hosted,omitzero"` // see sharded.do
 
-	// Of jraft, for -overload.
-	Term    uint64   `json:"term,omitempty"`    // of opState
-	Peak    peak     `json:"peak,omitzero"`     // of opPeak
-	Flooded flooded  `json:"flooded,omitzero"`  // of opFlood
-	Singles []single `json:"singles,omitempty"` // of opAlone
+	// The following fields are mainly for -overload.
+	Term    uint64   `json:"term,omitempty"`    // answers opState and opStatus
+	Peak    peak     `json:"peak,omitzero"`     // answers opPeak
+	Flooded flooded  `json:"flooded,omitzero"`  // answers opFlood
+	Singles []single `json:"singles,omitempty"` // answers opAlone
 }
 
 // memberOptions are the arguments of a member's process.
@@ -110,18 +116,18 @@ type memberOptions struct {
 	cpuProfile, memProfile string
 	groups                 int
 	addr                   string
-	etcd                   string // the program
+	etcd                   string // the path of etcd's server program
 }
 
 // member is a member's process.
 type member struct {
 	options memberOptions
 	system  system
-	load    *load // nil: none
+	load    *load // nil while no load is running
 	done    uint64
-	written uint64 // see answer
+	written uint64 // reported as answer.Written
 	unknown uint64
-	cpu     *os.File // nil: no profile is being taken
+	cpu     *os.File // nil unless a CPU profile is being taken
 	memory  memoryWatch
 }
 
@@ -230,7 +236,7 @@ func (m *member) do(r request) (a answer, err error) {
 	return a, err
 }
 
-// note adds what the clients have done, who have ended.
+// note adds the counts of the finished load to the member's totals, and discards the load.
 func (m *member) note() {
 	m.done += m.load.ops()
 	for _, c := range m.load.clients {

@@ -4,8 +4,8 @@ package main
 
 import "errors"
 
-// The script build-baseline compiles this program against an older library. This file stands in
-// for the systems that only run with today's.
+// The script build-baseline compiles this program against an older library. This file has stubs for the systems that
+// need the current library.
 
 var errOlder = errors.New("a baseline only runs " + nameJraft)
 

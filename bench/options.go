@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// options are those of the command.
+// options are the command-line options.
 type options struct {
 	systems    []string
 	cells      []cell
@@ -22,10 +22,10 @@ type options struct {
 	json       string
 	cpuProfile string
 	memProfile string
-	delay      time.Duration // of a round trip between two members
+	delay      time.Duration // the round-trip time between two members
 	follower   bool          // the clients are in a follower's process
 	leases     bool
-	limit      int64 // see request.Bytes
+	limit      int64 // the snapshot transfer limit, in bytes per second
 	regions    bool
 	overload   bool
 	peers      bool
@@ -41,7 +41,7 @@ type options struct {
 	baseline   string
 	before     string
 	write      string
-	command    string // what the report says it was measured with
+	command    string // the command line that the report shows
 }
 
 func parseOptions(args []string, usage io.Writer) (o options, err error) {
@@ -106,7 +106,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	return o, err
 }
 
-// defineReports defines the flags that ask for something else than the table.
+// defineReports defines the flags that select another report than the default table.
 func (o *options) defineReports(f *flag.FlagSet) {
 	f.BoolVar(&o.regions, "regions", false, "instead, count the round trips of reads and writes, and "+
 		"add a far voter: at 40 and 150 ms, or at -delay")
@@ -137,14 +137,15 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"measured; default: as long as each library needs to fall asleep")
 }
 
-// complete notes the command, and sets the flags that have other defaults in a report.
+// complete records the command line for the report, and applies the selected report's defaults to the flags that were
+// not given.
 func (o *options) complete(f *flag.FlagSet) error {
 	given := map[string]bool{}
 	o.command = "go run ."
 	f.Visit(func(one *flag.Flag) {
 		given[one.Name] = true
 		switch one.Name {
-		case "dir", "json", "before", "etcd": // paths say nothing to other readers
+		case "dir", "json", "before", "etcd": // local paths mean nothing to the report's readers
 		case "baseline":
 			o.command += " -baseline " + filepath.Base(o.baseline)
 		case "groups":
@@ -166,7 +167,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 	case o.groups != nil:
 		defaults = map[string]string{
 			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
-			"cells":   "128x4096", "time": "10s", "warm": "6s", // longer than any rest of a group
+			"cells":   "128x4096", "time": "10s", "warm": "6s", // warm up for longer than any group stays on slow heartbeats
 		}
 	case o.servers:
 		defaults = map[string]string{

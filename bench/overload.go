@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// overload is one way to ask too much of a group.
+// overload is one scenario for overloading a group.
 type overload struct {
-	bytes   int
-	forward bool // the commands come from the followers, and not from the leader's process
+	bytes int
+	// forward is true if the commands are submitted on the followers instead of the leader.
+	forward bool
 }
 
 var overloads = [...]overload{{128, false}, {128, true}, {16 << 10, false}, {16 << 10, true}}
@@ -31,29 +32,40 @@ const (
 	maxClientBytes = 8 << 20 // half of what a member accepts, so that no client is refused
 )
 
-// overloaded is what one round of an overload has shown.
+// overloaded has the measurements of one round of an overload.
 type overloaded struct {
 	overload
-	clients int           // that had the best goodput
-	best    float64       // commands in a second: the mean of before and after
-	offered float64       // likewise, during the flood
-	goodput float64       // likewise
-	busy    float64       // the share that was refused with raft.ErrBusy
-	failed  uint64        // for other reasons
-	peaks   []peak        // the leader's first
-	terms   [2]uint64     // before and after
-	alone   time.Duration // median latency of a client that is alone, before
-	back    time.Duration // from the end until it is that again; -1: not seen
+	// clients is the number of clients that achieved the best goodput without overload.
+	clients int
+	// best is that goodput in commands per second, as the mean of measurements before and after the flood.
+	best float64
+	// offered is the number of commands per second that the flood submitted.
+	offered float64
+	// goodput is the number of commands per second that were applied during the flood.
+	goodput float64
+	// busy is the share of the flood's commands that were refused with raft.ErrBusy.
+	busy float64
+	// failed counts the commands that failed for other reasons.
+	failed uint64
+	// peaks has the peak memory of each member, the leader first.
+	peaks []peak
+	// terms are the leader's terms before and after the flood.
+	terms [2]uint64
+	// alone is the median latency of a single client before the flood.
+	alone time.Duration
+	// back is the time from the end of the flood until that latency had recovered, or -1 if it did not recover.
+	back time.Duration
 }
 
-// What must hold. Memory is twice what was measured; without a bound it would be gigabytes.
+// These are the limits that -overload enforces. maxResident is twice the measured memory; unbounded queues would take
+// gigabytes.
 const (
 	minGoodput  = 0.8
 	maxBack     = time.Second
 	maxResident = 512 << 20
 )
 
-// runOverload shows that a group that is asked for ten times of what it can do still does it.
+// runOverload checks that a group keeps its throughput when it is offered ten times as much load.
 func runOverload(o options, out, progress io.Writer) error {
 	var all []overloaded
 	for round := range o.rounds {
@@ -69,7 +81,7 @@ func runOverload(o options, out, progress io.Writer) error {
 	return errors.Join(writeOverloads(out, all), judge(all))
 }
 
-// measureOverload uses a new group, so that nothing is left of the load before.
+// measureOverload measures one round. It uses a new group, so that earlier loads have no effect.
 func measureOverload(one overload, o options) (r overloaded, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-overload-"); err != nil {
 		return r, err
@@ -101,7 +113,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 			most, r.clients = ops, clients
 		}
 	}
-	// Measured again, because the most of several measurements is more than can be repeated.
+	// Measure again, because the maximum of several measurements overestimates what can be repeated.
 	if r.best, err = goodput(from, one, r.clients, o); err != nil {
 		return r, err
 	}
@@ -118,7 +130,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 	return r, err
 }
 
-// flood overloads the group, and then waits until a client that is alone is served as before.
+// flood overloads the group, and then measures how soon the latency of a single client recovers.
 func (r *overloaded) flood(c *cluster, leader *process, from []*process, o options) error {
 	state, err := leader.ask(request{Op: opState})
 	if err != nil {
@@ -172,7 +184,7 @@ func takePeaks(c *cluster, leader *process) (peaks []peak, err error) {
 	return peaks, nil
 }
 
-// goodput returns what clients achieve that wait for each answer.
+// goodput returns the commands per second of clients that wait for each answer.
 func goodput(from []*process, one overload, clients int, o options) (ops float64, err error) {
 	r := request{Op: opLoad, Cell: cell{kindWrite, one.bytes, clients / len(from)}, For: o.warm,
 		Forward: true}
@@ -199,11 +211,12 @@ func medianTook(all []single) time.Duration {
 	return took[len(took)/2]
 }
 
-// backWindow is how many commands in a row must be as fast as before: a single one may be lucky.
+// recoveryWindow is the number of consecutive commands whose median must have recovered, because a single command may
+// be fast by luck.
 const backWindow = 20
 
-// untilBack returns when the first command was sent that took no more than twice the usual time,
-// and so did most of those after it; -1: none.
+// recoveryTime returns the send time of the first command that took at most twice the usual time, as did the median of
+// the recoveryWindow commands from there on. It returns -1 if there is no such command.
 func untilBack(all []single, usual time.Duration) time.Duration {
 	for i := range len(all) - backWindow + 1 {
 		if all[i].Took <= 2*usual && medianTook(all[i:i+backWindow]) <= 2*usual {
@@ -213,8 +226,8 @@ func untilBack(all []single, usual time.Duration) time.Duration {
 	return -1
 }
 
-// judge returns the promises that were broken: those about time by the median of the rounds, the
-// others in any round.
+// judge returns an error for each violated limit. It checks goodput and recovery time by the median of the rounds, and
+// terms and memory in every round.
 func judge(all []overloaded) (err error) {
 	broken := func(one overload, format string, args ...any) {
 		err = errors.Join(err, fmt.Errorf("%v: "+format, append([]any{one}, args...)...))

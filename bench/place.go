@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// describeMachine says what matters for the figures: processors, and the disk that dir is on. What
-// the system does not tell is left out.
+// describeMachine describes the processors, and the disk that dir is on. It omits details that the operating system
+// does not report.
 func describeMachine(dir string) string {
 	text := fmt.Sprintf("%d processors", runtime.NumCPU())
 	info, _ := os.ReadFile("/proc/cpuinfo")
@@ -30,7 +30,7 @@ var diskKinds = map[string]string{
 	"sd": " on a SCSI or SATA disk",
 }
 
-// describeDisk finds the file system with the longest path that dir is below.
+// describeDisk describes the file system and the kind of disk of the innermost mount that contains dir.
 func describeDisk(dir string) string {
 	dir, err := filepath.Abs(dir)
 	mounts, read := os.ReadFile("/proc/self/mounts")
@@ -49,7 +49,7 @@ func describeDisk(dir string) string {
 	return found
 }
 
-// idleShare returns how much of the processors nobody uses during a second; 1 if it isn't known.
+// idleShare samples the idle share of the processors for a second. It returns 1 if the share is not available.
 func idleShare() float64 {
 	idle, all := processorTimes()
 	<-time.After(time.Second)
@@ -64,7 +64,7 @@ func processorTimes() (idle, all float64) {
 	stat, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(stat), "\n")
 	for i, field := range strings.Fields(line) {
-		if n, err := strconv.ParseFloat(field, 64); err == nil && i <= 8 { // what follows is part of it
+		if n, err := strconv.ParseFloat(field, 64); err == nil && i <= 8 { // later fields are guest times, which are already included
 			all += n
 			if i == 4 {
 				idle = n

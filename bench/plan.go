@@ -18,13 +18,13 @@ const (
 	kindFollowerRead  = "follower read"
 )
 
-// forwarded says what clients in a follower's process do.
+// forwarded maps each kind of load that runs on a follower to the plain kind that its clients send.
 var forwarded = map[string]string{kindFollowerWrite: kindWrite, kindFollowerRead: kindRead}
 
 // cell is a kind of load. Each client sends the next request when the last one is answered.
 type cell struct {
 	Kind    string `json:"kind"`
-	Bytes   int    `json:"bytes"` // of a command
+	Bytes   int    `json:"bytes"` // the size of a command
 	Clients int    `json:"clients"`
 }
 

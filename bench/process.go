@@ -130,7 +130,7 @@ func (p *process) stop() error {
 // kill ends the process with SIGKILL.
 func (p *process) kill() error {
 	err := p.command.Process.Kill()
-	_ = p.end() // reports the signal
+	_ = p.end() // end only reports the kill signal
 	return err
 }
 
@@ -153,7 +153,7 @@ func askAll(processes []*process, r request) ([]answer, error) {
 	})
 }
 
-// during measures a load in this process while a step runs, and how long the step takes.
+// during runs a load in this process while step runs. It returns the load's sample, and how long the step took.
 func (p *process) during(load request, step func() error) (sample, time.Duration, error) {
 	if _, err := p.askEach(load, request{Op: opRecord}); err != nil {
 		return sample{}, 0, err
@@ -165,7 +165,7 @@ func (p *process) during(load request, step func() error) (sample, time.Duration
 	return a.Sample, took, errors.Join(failed, err)
 }
 
-// await waits until the member has come so far.
+// await polls the member's status until reached returns true.
 func (p *process) await(what string, reached func(replica) bool) (r replica, err error) {
 	err = poll("member "+p.id+": "+what, func() (bool, error) {
 		a, err := p.ask(request{Op: opStatus})

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// regionTrips are the round trips of -regions: across a continent, and between two.
+// regionTrips are the round-trip times of -regions: across a continent, and between two continents.
 var regionTrips = []time.Duration{40 * time.Millisecond, 150 * time.Millisecond}
 
 // regionRows are the latencies that -regions measures.
@@ -30,7 +30,7 @@ var regionRows = []struct {
 	{"write through a follower", cell{kindWrite, 128, 64}, true},
 }
 
-// bulkCell has two windows of bytes pending: through a follower, a write takes two round trips.
+// bulkCell keeps two replication windows of bytes in flight, because a write through a follower takes two round trips.
 var bulkCell = cell{kindWrite, 16 << 10, 512}
 
 const (
@@ -41,7 +41,7 @@ const (
 // figure is one field of a table.
 type figure struct{ label, value string }
 
-// figures are the lines of a table that grows by columns. It begins with its two first lines.
+// figures are the lines of a Markdown table that grows by columns. It must be initialized with the two header lines.
 type figures []string
 
 func (t *figures) add(title string, column []figure) {
@@ -129,7 +129,8 @@ func measureAdd(o options) (f figure, err error) {
 	if err != nil {
 		return f, err
 	}
-	// Its answers go to the others directly, so the way to it takes the whole round trip.
+	// The new voter sends its responses over its own, undelayed connections, so put the whole round-trip delay on the
+	// way to it.
 	far, err := c.launch(o, o.delay, 0)
 	if err == nil {
 		_, err = c.members[members].ask(request{Op: opStart})
@@ -142,7 +143,8 @@ func measureAdd(o options) (f figure, err error) {
 		err
 }
 
-// add returns how long it takes to add a voter, once commands have come at a rate for a second.
+// add starts a load of rate commands per second, waits for a second, and returns how long it then takes to add a
+// voter.
 func (s *jraft) add(p peer, rate float64) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), addWithin)
 	ended := make(chan struct{})

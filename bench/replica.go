@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// doOnNode serves the requests that are alike for every state machine.
+// doOnNode handles the requests that don't depend on the state machine.
 func doOnNode(n *node.Node, r request) (a answer, err error) {
 	switch r.Op {
 	case opStatus:

@@ -10,20 +10,21 @@ import (
 	"time"
 )
 
-// peerCells are what all libraries are measured with.
+// peerCells are the loads with which -peers measures all libraries.
 const peerCells = "128x1,128x16,128x64,128x1024,1024x1024,16384x64,r1,r64,f128x64,fr64"
 
-// tlsCells are those of them that are also measured with TLS.
+// tlsCells are the peerCells that are also measured with TLS.
 var tlsCells = []cell{
 	{kindWrite, 128, 1}, {kindWrite, 128, 1024}, {kindWrite, 16 << 10, 64}, {kindRead, 0, 1},
 }
 
-// peerSystems begins with ours. The last one is what the others are a share of.
+// peerSystems are the systems that -peers compares. The first is this library, and throughput is shown relative to the
+// last.
 var peerSystems = []string{
 	nameJraft, nameTCP, nameHashicorp, nameEtcd, nameDragonboat, nameTLS, nameTCPTLS, nameIdeal,
 }
 
-// modules are what the names of other libraries stand for.
+// modules has the Go modules of each other library, whose versions the report names.
 var modules = map[string][]string{
 	nameHashicorp:  {"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"},
 	nameEtcd:       {"go.etcd.io/raft/v3", "go.etcd.io/etcd/server/v3"},
@@ -34,8 +35,8 @@ var modules = map[string][]string{
 type circumstances struct {
 	command string
 	machine string
-	more    string  // lines that follow
-	idle    float64 // the share of the processors that nobody used before, or after if it was less
+	more    string  // extra lines for the report
+	idle    float64 // the idle share of the processors: the lower of before and after
 }
 
 const quiet = 0.9
@@ -77,9 +78,9 @@ func (s section) show(o options, out io.Writer) error {
 	return s.write(o.write)
 }
 
-// write puts the section in the place of its last version, between the lines <!-- name --> and
-// <!-- /name -->. They are in bench/README.md beside docs, unless docs has a PERFORMANCE.md with
-// them. The picture goes into docs, because the manual shows it too.
+// write replaces the section's previous version, between the lines <!-- name --> and <!-- /name -->. It uses
+// PERFORMANCE.md in the directory docs if that has those lines, and otherwise bench/README.md. The picture goes into
+// docs, because the manual shows it too.
 func (s section) write(docs string) error {
 	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	file := filepath.Join(docs, "PERFORMANCE.md")

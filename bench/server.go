@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A server has several addresses, with spaces between them. These are their places.
+// A server's Addr has several addresses, separated by spaces. These constants are their positions.
 const (
 	portMembers = iota
 	portClients
@@ -22,7 +22,7 @@ func (p peer) port(which int) string { return strings.Fields(p.Addr)[which] }
 
 // server is the common part of the systems whose clients are in another process.
 type server struct {
-	addr     string // anyPort, or the addresses that it had before a restart
+	addr     string // anyPort, or the server's addresses before a restart
 	self     peer
 	dir      string
 	reserved []net.Listener

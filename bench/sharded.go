@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// sharded is the system of -groups. Each write goes to a random one of the groups that this process
-// led at the last census.
+// sharded is the system of -groups. Each write goes to a random group among those that this process led at the last
+// call of census.
 type sharded struct {
 	host
 	dir      string
@@ -27,9 +27,9 @@ type sharded struct {
 type hosted struct {
 	Leaderless, Led int
 	Goroutines      int
-	LiveBytes       uint64 // of heap and stacks
+	LiveBytes       uint64 // the bytes of heap and stacks in use
 
-	Written, Failed uint64 // by a trickle, a sweep or a press
+	Written, Failed uint64 // the writes of trickle, sweep or loadOneGroup
 	PeakDiskBytes   [2]int64
 }
 
@@ -66,7 +66,7 @@ func (s *sharded) apply(cmd []byte) error {
 	return nil
 }
 
-// digest is equal in two processes if that of each group is.
+// digest combines the digests of all groups, so that two processes can be compared at once.
 func (s *sharded) digest() (all digest) {
 	for g := range s.machines {
 		d := s.machines[g].digest()
@@ -93,7 +93,7 @@ func (s *sharded) do(r request) (a answer, err error) {
 	return a, err
 }
 
-// census notes which groups this process leads. No load may run.
+// census records which groups this process leads. It must not be called while a load runs.
 func (s *sharded) census() (h hosted) {
 	s.led = s.led[:0]
 	for g := range s.machines {
@@ -110,14 +110,14 @@ func (s *sharded) census() (h hosted) {
 // weigh reports the memory that the process needs.
 func weigh() hosted {
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // the second collection empties each sync.Pool
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return hosted{Goroutines: runtime.NumGoroutine(), LiveBytes: m.HeapAlloc + m.StackInuse}
 }
 
-// trickle writes to random groups at a fixed rate, however long each write takes: each group that
-// this process leads gets one in trickleGap on average.
+// trickle writes to random groups at a fixed rate, however long each write takes. On average, each group that this
+// process leads gets one write per trickleGap.
 func (s *sharded) trickle(c cell, d time.Duration) hosted {
 	if !s.leads() {
 		return hosted{}
@@ -140,7 +140,7 @@ func (s *sharded) trickle(c cell, d time.Duration) hosted {
 	return hosted{Written: written.Load(), Failed: failed.Load()}
 }
 
-// sweep returns when every group has taken a write, whoever leads it.
+// sweep writes once to every group, wherever its leader is, and retries until all writes have succeeded.
 func (s *sharded) sweep(c cell) (hosted, error) {
 	var next, failed atomic.Uint64
 	cmd, groups, end := make([]byte, c.Bytes), uint64(len(s.machines)), time.Now().Add(groupsWithin)
@@ -157,7 +157,7 @@ func (s *sharded) sweep(c cell) (hosted, error) {
 	return hosted{Written: groups, Failed: failed.Load()}, err
 }
 
-// press writes to one group for a time, and watches the size of the directory.
+// loadOneGroup writes to a single group for d, and records the peak size of the data directory.
 func (s *sharded) press(c cell, d time.Duration) (h hosted, err error) {
 	if !s.leads() {
 		return h, errNotLeader
@@ -199,7 +199,7 @@ func together(n int, f func(int) error) error {
 	return cmp.Or(errs...)
 }
 
-// share calls f for each number below n, from so many goroutines.
+// forEachConcurrently calls f for each number below n, spread over the given number of goroutines.
 func share(n, goroutines int, f func(int) error) error {
 	return together(goroutines, func(first int) (err error) {
 		for i := first; i < n && err == nil; i += goroutines {

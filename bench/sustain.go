@@ -17,12 +17,12 @@ const defaultKeyLimit = 1 << 20
 // attempts counts what the clients of -sustain have retried.
 type attempts struct {
 	Failed uint64
-	// RefusedKeys is how many of those found the table of keys full.
+	// RefusedKeys is the number of failed attempts that found the table of idempotency keys full.
 	RefusedKeys uint64
 }
 
-// runSustain loads a service that has the default limits of keys through package client, until it has taken o.writes.
-// Halfway it kills the leader, and starts it again. It fails if a write is refused, fails, is lost or is applied twice.
+// runSustain sends o.writes writes through package client to a service with the default limits on idempotency keys.
+// Halfway it kills and restarts the leader. It fails if a write is refused, fails, is lost or is applied twice.
 func runSustain(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
@@ -79,8 +79,8 @@ func sustained(failedWrites uint64, a attempts) error {
 	return fmt.Errorf("%d writes have failed, and %d attempts found the table of keys full", failedWrites, a.RefusedKeys)
 }
 
-// awaitWrites waits until the clients have completed so many writes. It gives up at the first refused key, and when
-// they make no progress.
+// awaitWrites waits until the clients have completed the given number of writes. It gives up at the first refused key,
+// and if the clients make no progress.
 func (c *cluster) awaitWrites(writes uint64, progress io.Writer) error {
 	for done := uint64(0); done < writes; {
 		next := min(done+defaultKeyLimit/10, writes)

@@ -48,7 +48,7 @@ const (
 	nameServiceAtomic = "service-atomic" // the service with typed.Atomic, through HTTP/1.1
 	nameServiceClient = "service-client" // the service with the default limits of keys, through package client
 	nameEtcdServer    = "etcd-server"
-	nameBulk          = "bulk" // of the command install
+	nameBulk          = "bulk" // used by the subcommand install
 )
 
 // ideals are the systems that others are compared with.
@@ -77,7 +77,7 @@ func supports(name string, c cell) bool {
 	return true
 }
 
-// newSystem returns what a process runs.
+// newSystem returns the system that a child process with these options runs.
 func (o memberOptions) newSystem() (system, error) {
 	switch {
 	case o.groups > 0:
@@ -96,7 +96,7 @@ func (o memberOptions) newSystem() (system, error) {
 	return newSystem(o.system)
 }
 
-// newSystem returns a library, whose clients run in its process.
+// newSystem returns a member of the named library. Its clients run in the same process.
 func newSystem(name string) (system, error) {
 	switch name {
 	case nameIdeal:

@@ -12,19 +12,19 @@ type measurement struct {
 	Type  string `json:"type"`
 	Round int    `json:"round"`
 
-	// Of typeLimits: microseconds, medians.
+	// The following fields are set for typeLimits. They are medians, in microseconds.
 	AtOnce        syncTimes `json:"syncs_at_once,omitzero"` // in lockstep
-	Free          syncTimes `json:"syncs_free,omitzero"`    // each as soon as its last is done
+	Free          syncTimes `json:"syncs_free,omitzero"`    // each writer continues as soon as its sync is done
 	RoundTrip     float64   `json:"round_trip_us,omitempty"`
 	GRPCRoundTrip float64   `json:"grpc_round_trip_us,omitempty"` // over one stream
 	IdleRoundTrip float64   `json:"idle_round_trip_us,omitempty"` // when both sides have slept before
 
-	// Of typeCell.
+	// The following fields are set for typeCell.
 	System string `json:"system,omitempty"`
 	Leader string `json:"leader,omitempty"`
 	Cell   cell   `json:"cell,omitzero"`
 	sample
-	CPUMillisPerOp float64 `json:"cpu_ms_per_op,omitempty"` // this and what follows: of all members
+	CPUMillisPerOp float64 `json:"cpu_ms_per_op,omitempty"` // this and the following costs are summed over all members
 	AllocsPerOp    float64 `json:"allocs_per_op,omitempty"`
 	BytesPerOp     float64 `json:"bytes_per_op,omitempty"`
 	SwitchesPerOp  float64 `json:"switches_per_op,omitempty"`
@@ -32,10 +32,10 @@ type measurement struct {
 	HeapBytes      uint64  `json:"heap_bytes,omitempty"`
 	Timeline       []slot  `json:"timeline,omitempty"`
 
-	ClientCPUMillisPerOp float64 `json:"client_cpu_ms_per_op,omitempty"` // if they have a process
+	ClientCPUMillisPerOp float64 `json:"client_cpu_ms_per_op,omitempty"` // set if the clients have their own process
 }
 
-// syncTimes are of three files on one disk.
+// syncTimes are the median times of a write and sync, while three files on one disk are written concurrently.
 type syncTimes struct {
 	Overwrite float64 `json:"overwrite_us"`
 	Append    float64 `json:"append_us"`

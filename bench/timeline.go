@@ -18,13 +18,13 @@ import (
 type timeline struct {
 	mu    sync.Mutex
 	begin time.Time
-	last  int // what is completed later counts here
+	last  int // the last slot, which also takes all later completions
 	at    int // the slot that is being filled
 	now   histogram
 	slots []slot
 }
 
-// slot is what writes took that were completed at that time, in microseconds.
+// slot has the latencies, in microseconds, of the writes that completed in one slotTime.
 type slot struct {
 	Seconds float64 `json:"s"`
 	P50     float64 `json:"p50_us"`
@@ -33,7 +33,7 @@ type slot struct {
 
 const slotTime = 100 * time.Millisecond
 
-// limit is called before note.
+// limit sets the duration of the timeline. It must be called before note.
 func (t *timeline) limit(d time.Duration) {
 	if t != nil {
 		t.last = max(int(d/slotTime)-1, 0)
@@ -78,7 +78,7 @@ func (t *timeline) close() []slot {
 // timelineCell is the load of -timeline, unless others are asked for.
 const timelineCell = "128x64"
 
-// longWrite is the latency from which a write counts as held up.
+// longWrite is the latency above which a write counts as stalled.
 const longWrite = 50 * time.Millisecond
 
 // rounds are the timelines of one system under one load.
@@ -87,7 +87,7 @@ type rounds struct {
 	all  []measurement
 }
 
-// roundsIn sorts the measurements that have a timeline by system and load.
+// roundsIn groups the measurements that have a timeline by system and load.
 func roundsIn(all []measurement, prefix string) (found []rounds) {
 	all = only(all, func(m measurement) bool { return len(m.Timeline) > 0 })
 	for _, k := range keys(all) {
@@ -142,7 +142,8 @@ func (r rounds) row() string {
 		middleOf(each)/1000, strings.Join(sorted, ", "))
 }
 
-// latencies reports the timelines of all, below those of an earlier run in the file before.
+// latencies returns the report of -timeline. If before names the JSON file of an earlier run, the report shows that
+// run's timelines first.
 func latencies(before string, all []measurement, c circumstances) (section, error) {
 	found := roundsIn(all, "")
 	if before != "" {

@@ -2,20 +2,20 @@ package main
 
 import "runtime/metrics"
 
-// usage is what a process has used since its start.
+// usage is the resources that a process has used since its start.
 type usage struct {
 	CPUNanos uint64 `json:"cpu_nanos"`
-	Switches uint64 `json:"switches"` // of threads, voluntary and not
+	Switches uint64 `json:"switches"` // context switches, voluntary and involuntary
 	Allocs   uint64 `json:"allocs"`
 	Bytes    uint64 `json:"bytes"` // allocated
 	Heap     uint64 `json:"heap"`  // bytes in use now
 	Syncs    uint64 `json:"syncs"`
 	Ops      uint64 `json:"ops"` // completed by clients
 
-	ClientCPUNanos uint64 `json:"-"` // of a cluster whose clients have their own process
+	ClientCPUNanos uint64 `json:"-"` // set for a cluster whose clients have their own process
 }
 
-// readUsage does not stop the process, so it may be called during a measurement.
+// readUsage returns this process's usage. It does not stop the world, so it may be called during a measurement.
 func readUsage() (u usage) {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/allocs:objects"},

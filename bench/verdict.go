@@ -71,7 +71,7 @@ func (p comparison) losses() string {
 	for _, by := range []struct {
 		what   string
 		f      func(measurement) float64
-		higher bool // is better
+		higher bool // a higher value is better
 	}{
 		{"more operations per second", opsPerSecond, true},
 		{"a lower median latency", p50, false},

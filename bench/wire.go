@@ -40,7 +40,7 @@ func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
 	return grpctransport.Listen(addr, opts...)
 }
 
-// tlsKey is the key of every certificate, so TLS has its cost here and none of its protection.
+// tlsKey is the fixed key of every certificate. The benchmark needs only the cost of TLS, not its protection.
 var tlsKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
 // certify makes a member's certificate, and that of its authority.
