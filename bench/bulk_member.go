@@ -60,7 +60,7 @@ func (m *bulkMember) do(r request) (a answer, err error) {
 		}
 	case opFill:
 		command := make([]byte, 128)
-		err = share(r.Count, 1024, func(int) error { return m.apply(command) })
+		err = forEachConcurrently(r.Count, 1024, func(int) error { return m.apply(command) })
 	case opSum:
 		a.Replica.Sum, err = m.state.sum()
 	default:

@@ -26,10 +26,10 @@ const clientsID = "clients"
 // clients is the system that runs in the clients' process. It sends requests to the servers round-robin, as a load
 // balancer or etcd's client does. It never retries.
 type clients struct {
-	system   string
-	servers  map[string]store // by id
-	next     atomic.Uint64
-	complain sync.Once
+	system  string
+	servers map[string]store // by id
+	next    atomic.Uint64
+	logOnce sync.Once
 
 	// prepare sets the following fields for each load.
 	targets []store
@@ -96,7 +96,7 @@ func (c *clients) count(err error) error {
 	if err == nil {
 		return nil
 	}
-	c.complain.Do(func() { log.Println(c.system+": the first request that failed:", err) })
+	c.logOnce.Do(func() { log.Println(c.system+": the first request that failed:", err) })
 	return errCounted
 }
 
@@ -107,7 +107,7 @@ func (c *clients) do(r request) (a answer, err error) {
 	}
 	c.prepare(r)
 	value := make([]byte, r.Cell.Bytes)
-	err = share(r.Count, r.Cell.Clients, func(i int) error {
+	err = forEachConcurrently(r.Count, r.Cell.Clients, func(i int) error {
 		return c.target().put(keyName(i), value, "")
 	})
 	return answer{Written: uint64(r.Count)}, err

@@ -13,7 +13,7 @@ import (
 const groupsWithin = 2 * time.Minute
 
 // busyGroupCell is the load on the single busy group.
-var pressCell = cell{kindWrite, 16 << 10, 64}
+var busyGroupCell = cell{kindWrite, 16 << 10, 64}
 
 // trickleGap is the mean time between two writes to a group under the light load. It is so long that nearly every
 // write finds its group quiescent.
@@ -71,7 +71,7 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 		steps = append(steps, f.kill, f.restart)
 	}
 	if ours && round == 1 && groups == slices.Max(o.groups) {
-		steps = append(steps, f.press, f.agree)
+		steps = append(steps, f.loadOneGroup, f.agree)
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -282,16 +282,16 @@ func (f *fleet) restart() error {
 }
 
 // loadOneGroup keeps one group busy beside the idle groups, and measures the disk usage.
-func (f *fleet) press() error {
+func (f *fleet) loadOneGroup() error {
 	census, err := f.census()
 	if err != nil {
 		return err
 	}
 	p := f.members[slices.IndexFunc(census, func(a answer) bool { return a.Hosted.Led > 0 })]
-	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 6 * f.o.time})
+	a, err := p.ask(request{Op: opPress, Cell: busyGroupCell, For: 6 * f.o.time})
 	f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
 	f.result.Failed += a.Hosted.Failed
-	f.result.PressedBytes = a.Hosted.Written * uint64(pressCell.Bytes)
+	f.result.PressedBytes = a.Hosted.Written * uint64(busyGroupCell.Bytes)
 	f.result.PeakDiskBytes = a.Hosted.PeakDiskBytes
 	return err
 }

@@ -23,7 +23,7 @@ type large struct {
 	// failed counts the failed writes.
 	failed uint64
 	// earlierCampaigns counts the elections that the follower started before its restarts.
-	campaign uint64
+	earlierCampaigns uint64
 }
 
 // runLarge measures one size after the other. It fails after an election or a failed write.
@@ -95,7 +95,7 @@ func (l *large) note(label, format string, args ...any) {
 
 // campaigns returns how many elections all members together have started.
 func (l *large) campaigns() (uint64, error) {
-	sum := l.campaign
+	sum := l.earlierCampaigns
 	for _, p := range l.members {
 		a, err := p.ask(request{Op: opStatus})
 		if err != nil {
@@ -174,7 +174,7 @@ func (l *large) restart(empty bool) error {
 func (l *large) stopFollower() error {
 	p := l.members[l.follower]
 	a, err := p.ask(request{Op: opStatus})
-	l.campaign += a.Replica.Elections
+	l.earlierCampaigns += a.Replica.Elections
 	return errors.Join(err, p.stop())
 }
 

@@ -150,7 +150,7 @@ func (r *overloaded) flood(c *cluster, leader *process, from []*process, o optio
 	if err != nil {
 		return err
 	}
-	r.back = untilBack(after.Singles, r.alone)
+	r.back = recoveryTime(after.Singles, r.alone)
 	var busy, submitted float64
 	for _, a := range answers {
 		f := a.Flooded
@@ -213,13 +213,13 @@ func medianTook(all []single) time.Duration {
 
 // recoveryWindow is the number of consecutive commands whose median must have recovered, because a single command may
 // be fast by luck.
-const backWindow = 20
+const recoveryWindow = 20
 
 // recoveryTime returns the send time of the first command that took at most twice the usual time, as did the median of
 // the recoveryWindow commands from there on. It returns -1 if there is no such command.
-func untilBack(all []single, usual time.Duration) time.Duration {
-	for i := range len(all) - backWindow + 1 {
-		if all[i].Took <= 2*usual && medianTook(all[i:i+backWindow]) <= 2*usual {
+func recoveryTime(all []single, usual time.Duration) time.Duration {
+	for i := range len(all) - recoveryWindow + 1 {
+		if all[i].Took <= 2*usual && medianTook(all[i:i+recoveryWindow]) <= 2*usual {
 			return all[i].At
 		}
 	}

@@ -38,11 +38,11 @@ func TestLatencyIsBackWhenMostCommandsAreFast(t *testing.T) {
 	add(3, usual) // lucky ones
 	add(20, 10*usual)
 	slow := at
-	require.Negative(t, untilBack(all, usual))
+	require.Negative(t, recoveryTime(all, usual))
 	add(30, usual)
 	add(1, 50*usual) // such things happen
 	add(30, usual)
-	require.Equal(t, slow, untilBack(all, usual))
+	require.Equal(t, slow, recoveryTime(all, usual))
 }
 
 func TestBrokenPromisesAreNamed(t *testing.T) {

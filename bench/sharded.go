@@ -20,7 +20,7 @@ type sharded struct {
 	dir      string
 	machines []machine
 	led      []int
-	complain sync.Once
+	logOnce  sync.Once
 }
 
 // hosted is what a process of -groups reports.
@@ -60,7 +60,7 @@ func (s *sharded) syncs() uint64 { return 0 } // not reported
 
 func (s *sharded) apply(cmd []byte) error {
 	if err := s.applyTo(s.led[rand.IntN(len(s.led))], cmd); err != nil {
-		s.complain.Do(func() { log.Println("the first write that failed:", err) })
+		s.logOnce.Do(func() { log.Println("the first write that failed:", err) })
 		return errCounted
 	}
 	return nil
@@ -80,13 +80,13 @@ func (s *sharded) do(r request) (a answer, err error) {
 	case opCensus:
 		a.Hosted = s.census()
 	case opWeigh:
-		a.Hosted = weigh()
+		a.Hosted = measureMemory()
 	case opTrickle:
 		a.Hosted = s.trickle(r.Cell, r.For)
 	case opSweep:
 		a.Hosted, err = s.sweep(r.Cell)
 	case opPress:
-		a.Hosted, err = s.press(r.Cell, r.For)
+		a.Hosted, err = s.loadOneGroup(r.Cell, r.For)
 	default:
 		err = unknown(r)
 	}
@@ -107,8 +107,8 @@ func (s *sharded) census() (h hosted) {
 	return h
 }
 
-// weigh reports the memory that the process needs.
-func weigh() hosted {
+// measureMemory reports the memory that the process needs.
+func measureMemory() hosted {
 	runtime.GC()
 	runtime.GC() // the second collection empties each sync.Pool
 	var m runtime.MemStats
@@ -158,7 +158,7 @@ func (s *sharded) sweep(c cell) (hosted, error) {
 }
 
 // loadOneGroup writes to a single group for d, and records the peak size of the data directory.
-func (s *sharded) press(c cell, d time.Duration) (h hosted, err error) {
+func (s *sharded) loadOneGroup(c cell, d time.Duration) (h hosted, err error) {
 	if !s.leads() {
 		return h, errNotLeader
 	}
@@ -200,7 +200,7 @@ func together(n int, f func(int) error) error {
 }
 
 // forEachConcurrently calls f for each number below n, spread over the given number of goroutines.
-func share(n, goroutines int, f func(int) error) error {
+func forEachConcurrently(n, goroutines int, f func(int) error) error {
 	return together(goroutines, func(first int) (err error) {
 		for i := first; i < n && err == nil; i += goroutines {
 			err = f(i)

@@ -16,9 +16,9 @@ import (
 
 // retryingClients is the system in the clients' process of -sustain. All its clients share one Transport of package client.
 type retryingClients struct {
-	store    httpStore
-	network  http.RoundTripper
-	complain sync.Once
+	store   httpStore
+	network http.RoundTripper
+	logOnce sync.Once
 
 	failedAttempts, refusedKeys atomic.Uint64
 }
@@ -49,7 +49,7 @@ func (c *retryingClients) apply(value []byte) error {
 	if err == nil {
 		return nil
 	}
-	c.complain.Do(func() { log.Println("the first request that failed:", err) })
+	c.logOnce.Do(func() { log.Println("the first request that failed:", err) })
 	return errCounted
 }
 
