@@ -25,7 +25,7 @@ type Host struct {
 	runtime *replica.Host
 
 	ownCommands chan struct{} // a semaphore of size maxOwnCommands
-	calls       bridge.Calls  // of all members
+	calls       *bridge.Calls // of all members
 }
 
 // adminHandle lets package admin store drain and deletion records in the Host that embeds it.
@@ -51,7 +51,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	}
 	o.Logger = h.Logger()
 	own := make(chan struct{}, maxOwnCommands)
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own, bridge.Calls{}}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own, new(bridge.Calls)}, nil
 }
 
 // ID returns HostOptions.ID.
@@ -77,7 +77,7 @@ func (h *Host) Err() error { return h.runtime.Err() }
 // decreases. SinceSnapshot is 0. Like [Host.Status] it wakes no group.
 func (h *Host) Metrics() Metrics {
 	m := metricsOf(h.runtime.Metrics())
-	m.addCalls(&h.calls)
+	m.addCalls(h.calls)
 	for n := range h.Groups() {
 		m.addUndelivered(n)
 	}
