@@ -56,6 +56,12 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	changes = slices.DeleteFunc(changes, func(c string) bool {
 		return strings.HasPrefix(c, "- package "+module+"/test/")
 	})
+	// No program can import a package main. TestLongSurface compares the flags, routes and JSON of those.
+	for _, command := range strings.Fields(output(t, oldDir, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")) {
+		changes = slices.DeleteFunc(changes, func(c string) bool {
+			return strings.HasPrefix(c, "- ."+strings.TrimPrefix(command, name)+".") && command != name
+		})
+	}
 	from, moved := movedToRoot[path.Base(name)]
 	if atRoot, _ := filepath.Glob(filepath.Join(oldDir, "*.go")); !moved || len(atRoot) > 0 {
 		return changes
@@ -82,6 +88,7 @@ func TestLongAPIFindsBreaks(t *testing.T) {
 		require.NoError(t, os.CopyFS(dir, fstest.MapFS{
 			"go.mod":          {Data: []byte("module example.org/m\ngo 1.26.0\n")},
 			"p/p.go":          {Data: []byte("package p\n" + public)},
+			"cmd/main.go":     {Data: []byte("package main\nfunc main() {}\n" + internal)},
 			"internal/q/q.go": {Data: []byte("package q\n" + internal)},
 		}))
 		return dir
