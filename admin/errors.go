@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// advice says what a client does about an error. The first row that fits counts.
+// advice maps errors to an HTTP status and to advice for the client. The first matching row applies.
 var advice = []struct {
 	cause error
 	code  int
@@ -70,7 +70,7 @@ var advice = []struct {
 
 var errWitness = errors.New("this member is a witness, which has no state")
 
-// checkFull refuses a request that needs the state on a witness, so that the client asks another
+// checkFull rejects a request that needs the state machine if this member is a witness, so that the client asks another
 // member.
 func (h *handler) checkFull() error {
 	if h.node.StateMachine() == nil {
@@ -79,7 +79,7 @@ func (h *handler) checkFull() error {
 	return nil
 }
 
-// soon lists the causes that pass by themselves, so that the same request may succeed soon.
+// soon lists the transient errors, whose responses get a Retry-After header.
 var soon = []error{
 	raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrBusy, raft.ErrTransferring,
 	raft.ErrChangeInProgress, errNoDirectory,
@@ -91,7 +91,7 @@ type refusal struct {
 	code int
 }
 
-// declined is a refusal that takes its status from the [advice] for its cause.
+// declined is like [refusal], but takes its HTTP status from the [advice] for its cause.
 type declined struct{ error }
 
 // Unwrap is for [errors.Is].
@@ -110,7 +110,7 @@ func forbidden(err error) error {
 
 func badRequest(err error) error { return &refusal{err, http.StatusBadRequest} }
 
-// fail reports an error of this package or of the member.
+// fail writes the JSON response for an error of this package or of the member.
 func fail(w http.ResponseWriter, err error) {
 	f := adminjson.Failure{Error: err.Error(), Changed: "maybe"}
 	code := http.StatusInternalServerError

@@ -142,7 +142,7 @@ func (t *tool) downloadCluster(
 		case ctx.Err() != nil:
 			return backupfile.Fatal
 		case groups[name].State == adminjson.Creating: // it has no data yet
-		case groups[name].State == health.Unavailable: // the directory may not count it as ready
+		case groups[name].State == health.Unavailable: // the directory group may not list it as ready
 		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
 			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
 			return backupfile.Gone

@@ -21,7 +21,8 @@ func holdFlag(c *cobra.Command, hold *bool) {
 		"ring no alarm, deliver no event and run no background work until raftctl release")
 }
 
-// warnOfActing says that a backup is about to have side effects, unless it is held. Call it before reading the backup.
+// warnOfActing warns that restoring a backup without --hold repeats its side effects. Call it before reading the
+// backup.
 func (t *tool) warnOfActing(b *backupInput) {
 	if t.hold || b.archive == nil && !b.Acts() {
 		return
@@ -30,7 +31,7 @@ func (t *tool) warnOfActing(b *backupInput) {
 		"that was pending in the backup happens again. To only look at the data, use --hold")
 }
 
-// heldNote follows the result of an import or a restore.
+// heldNote returns the sentence to append to the result of an import or restore with --hold, or "".
 func (c *client) heldNote() string {
 	if !c.hold {
 		return ""
@@ -61,8 +62,8 @@ For processes that run many groups, it releases every held group, or only that o
 	return yesFlag(t.limited(c), &yes)
 }
 
-// findHeld returns a client for each group that may be held, by name. Only a leader says whether its group is, so
-// that includes the groups without one.
+// findHeld returns a client for each group that may be held, by name. That includes leaderless groups, because only a
+// leader reports whether its group is held.
 func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
 	v, err := t.look(ctx)
 	if err == nil {
@@ -134,7 +135,7 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 	return t.print(map[string][]raft.GroupID{"released": released}, text)
 }
 
-// checkDelivered refuses to delete a group of Hosts while the replica that knows most has undelivered events.
+// checkDelivered refuses to delete a group on plain Hosts while its most up-to-date replica has undelivered events.
 func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
 	v, err := t.forGroup(id, t.addrs).look(ctx)
 	if err != nil || v.best().Undelivered == 0 {

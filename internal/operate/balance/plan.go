@@ -23,7 +23,7 @@ const (
 	// These steps need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
-	StepRemove      = "remove" // only in a cluster, see planner.replace
+	StepRemove      = "remove" // used only by self-repairing clusters, see planner.replace
 	StepLocate      = "locate"
 
 	// These steps apply to a process, and have no group.
@@ -145,7 +145,7 @@ type group struct {
 	Group
 	led            bool // Group is the leader's own view
 	views          views
-	forked         bool // see views.split
+	forked         bool // the replicas form more than one group, see views.split
 	originalLeader raft.PeerID
 	displaced      bool          // the original leader's replica moves, so any voter may succeed it
 	holders        []raft.PeerID // the processes that have a replica, members or not

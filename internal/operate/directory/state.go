@@ -175,7 +175,7 @@ type State struct {
 	phases map[Phase]map[string]bool
 }
 
-// New returns an empty directory.
+// New returns an empty State.
 func New() *State {
 	return &State{
 		version: 1, processes: map[raft.PeerID]Process{}, groups: map[string]Group{},

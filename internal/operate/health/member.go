@@ -23,7 +23,8 @@ func (j *judge) judgeSelf() {
 			j.problem(j.ID, kind, format, args...)
 		}
 	}
-	waits := len(s.Configuration.Voters) == 0 && !s.LacksState // else they were in a lost snapshot
+	// A member that lacks state may have lost its configuration with the snapshot, so it does not count as new.
+	waits := len(s.Configuration.Voters) == 0 && !s.LacksState
 	if why := WhyGivenUp(s); why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
 	}
@@ -44,7 +45,7 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
-	// Other voters without a vote are the leader's to report, if there is one.
+	// If there is a leader, it reports the other voters that have no vote.
 	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
@@ -118,7 +119,7 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 		(!reports || seen.Forwards.Worked && seen.Apply.CaughtUp))
 }
 
-// judgeStorage finds what keeps a follower from helping to commit, and reports whether it helps.
+// judgeStorage finds the problems that keep a follower from storing entries. It returns true if there are none.
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
 	before := len(j.Problems)
 	silence := p.LastHeard
@@ -169,7 +170,8 @@ func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag observe.Lag) 
 	}
 }
 
-// lags reports whether a lag is a problem. A member that has never caught up gets less patience.
+// lags reports whether a lag has lasted long enough to be a problem. The limit is shorter for a member that has never
+// caught up.
 func (j *judge) lags(l observe.Lag) bool {
 	return l.Behind >= j.patience || !l.CaughtUp && l.Behind >= j.ElectionTimeout
 }
