@@ -12,13 +12,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process may store groups that the directory lacks, because that was lost or has gone back in
-// time. It claims their names at once. A group is served again when it has shown that it works: a
-// replica alone may be what a deletion has left.
+// A process may store groups that the directory group doesn't know, because the directory group was lost or rolled
+// back. The process claims their names at once. But a group is served again only after it has shown that it works,
+// because a single replica may be the leftover of a deletion.
 
 var errForeign = errors.New("most voters of the group are no processes of this cluster")
 
-// claim has the directory record the group of a replica, which is nil if it can't be started.
+// claim records the group of a local replica in the directory group. n is nil if the replica can't be started.
 func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	claim := directory.Claim{Adopt: directory.Adopt{
 		ID: id, Replicas: []raft.PeerID{c.hostOpts.ID}, Voters: 1, Limit: directory.MaxGroups,
@@ -36,7 +36,7 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		// Version 1 can record only a group that works.
+		// Format version 1 can record only a group that works, so continue after ErrVersion.
 		if err != nil && !errors.Is(err, directory.ErrTaken) &&
 			(n == nil || !errors.Is(err, raft.ErrVersion)) {
 			return err
@@ -52,7 +52,7 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 		return c.reportEnded(ctx, id)
 	}
 	describe()
-	// Otherwise this cluster would take the group away from the one that they belong to.
+	// Don't adopt a group whose voters mostly belong to another cluster, because that would take it away from them.
 	members := c.members()
 	outsiders := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
 		return slices.Contains(members, id)
@@ -62,12 +62,12 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
 	if errors.Is(err, directory.ErrTaken) {
-		return nil // the verdict names the group as unlisted
+		return nil // the health verdict reports the group as unlisted
 	}
 	return err
 }
 
-// members returns those of the directory. They include processes that have not joined yet.
+// members returns the members of the directory group, including processes that have not registered yet.
 func (c *Cluster) members() []raft.PeerID {
 	if n := c.pilot.Node(); n != nil {
 		conf := n.Status().Configuration
@@ -83,7 +83,7 @@ func idsOf(peers []raft.Peer) (ids []raft.PeerID) {
 	return ids
 }
 
-// awaitClaims returns when the names of the stored groups are taken, or no more are being taken.
+// awaitClaims waits until the names of all stored groups are recorded. It gives up if one of them takes too long.
 func (c *Cluster) awaitClaims() {
 	for _, id := range slices.Collect(c.host.Stored()) {
 		ctx, cancel := context.WithTimeout(c.life, trustTimeouts*c.timeout)
@@ -98,8 +98,7 @@ func (c *Cluster) awaitClaims() {
 	}
 }
 
-// metProcesses are those that this one has met while it looked for the directory. Any of them may
-// store groups.
+// metProcesses lists the processes that this one has contacted during discovery. Any of them may store groups.
 type metProcesses struct {
 	mu  sync.Mutex
 	ids []raft.PeerID
@@ -119,9 +118,9 @@ func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
 	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
 }
 
-// awaitMet keeps this process from joining a new directory before those that it has met are
-// members, for a limited time. The directory waits until its members have joined. So it waits for
-// all that run: its founders have met the seeds, and the seeds have met everybody.
+// awaitMet delays this process's registration with a new directory group, for a limited time, until all processes that
+// it has met are members. A new directory group waits for its members to register. So it waits for all running
+// processes: its initial voters have met the seeds, and the seeds have met every process.
 func (c *Cluster) awaitMet() {
 	for c.dir.age() < trustTimeouts*c.timeout && !c.met.allAmong(c.members()) {
 		var isNew bool
@@ -132,8 +131,8 @@ func (c *Cluster) awaitMet() {
 	}
 }
 
-// lookUp returns the current record of a name. A new directory says that there is none only when
-// the processes have had time to claim their groups.
+// lookUp returns the current record of a name. If the directory group is new, lookUp reports a name as unused only
+// after the processes have had time to claim their groups.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
 	for {
@@ -155,14 +154,14 @@ func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, err
 	}
 }
 
-// whyIncomplete returns why the directory may lack a group that exists, or nil.
+// whyIncomplete returns why the directory group may lack the record of an existing group, or nil.
 func (c *Cluster) whyIncomplete() (why error) {
 	age, settling := c.dir.age(), trustTimeouts*c.timeout
 	if age >= max(settling, c.opts.DeadAfter) {
 		return nil
 	}
 	c.dir.read(func(s *directory.State) {
-		switch awaited, inherits := s.Awaited(c.members()); { // those are no older than the state
+		switch awaited, inherits := s.Awaited(c.members()); { // read members here, so that they are no older than s
 		case len(awaited) > 0 && (inherits || age < settling):
 			why = fmt.Errorf("the directory is new, and the processes %v may have groups that it lacks; "+
 				"start them, or wait for Options.DeadAfter", awaited)

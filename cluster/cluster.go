@@ -28,16 +28,16 @@ type Cluster struct {
 
 	opts     Options
 	hostOpts node.HostOptions
-	timeout  time.Duration // of elections
+	timeout  time.Duration // the election timeout
 	log      *slog.Logger
-	run      uint64 // tells this start of the process from all others
+	run      uint64 // the run ID, chosen at random for each start of the process
 	started  time.Time
 
 	newMachine func() fsm.StateMachine
 	version    uint32
 
 	host     *node.Host       // runs the replicas of the application's groups
-	pilot    *autopilot.Pilot // runs this process's member of the directory
+	pilot    *autopilot.Pilot // runs this process's member of the directory group
 	launched chan struct{}    // closed when pilot.Wait no longer blocks
 	dir      *localCopy
 	rpc      *rpc.Endpoint
@@ -49,16 +49,16 @@ type Cluster struct {
 	repairLoop *repair.Loop
 	filling    atomic.Bool // see beginFilling
 
-	life    context.Context // ends when the process begins to stop
+	life    context.Context // canceled when the process begins to stop
 	end     context.CancelFunc
 	running sync.WaitGroup
 	closers []func() // see atStop
 	done    chan struct{}
 }
 
-// Start runs a process of the cluster, with the replicas that host.Dir holds. It waits for no other
-// process: this one joins the cluster, or helps to bootstrap it, in the background, and calls wait
-// for that. ctx has no effect once Start has returned.
+// Start runs a process of the cluster, with the replicas stored in host.Dir. It does not wait for other processes: the
+// process joins or helps to bootstrap the cluster in the background, and calls wait until it has. ctx has no effect
+// once Start has returned.
 //
 // The errors are those of [node.NewHost], or say what is wrong with the options.
 func Start[S any](
@@ -117,14 +117,15 @@ func (c *Cluster) start() error {
 	return nil
 }
 
-// spawn runs f, which must return soon after c.life ends. Only Start and such an f may call it.
+// spawn runs f in a goroutine that Stop waits for. f must return soon after c.life ends. Only Start and spawned
+// goroutines may call spawn.
 func (c *Cluster) spawn(f func()) { c.running.Go(f) }
 
-// atStop, called during Start, has f run once all members have stopped. The last one runs first.
+// atStop registers f to run once all members have stopped, in reverse order of registration. Call it only during Start.
 func (c *Cluster) atStop(f func()) { c.closers = append(c.closers, f) }
 
-// supervise stops all parts when Stop is called, or the Host has ended. So a process whose disk has
-// failed falls silent in the directory, too, and is replaced.
+// supervise stops all parts when Stop is called, or the Host has stopped. So a process whose disk has failed also stops
+// its member of the directory group, and is replaced.
 func (c *Cluster) supervise() {
 	select {
 	case <-c.life.Done():
@@ -132,7 +133,7 @@ func (c *Cluster) supervise() {
 	}
 	c.end()
 	var stops sync.WaitGroup
-	stops.Go(func() { _ = c.host.Stop(context.Background()) }) // Err has its failure
+	stops.Go(func() { _ = c.host.Stop(context.Background()) }) // Cluster.Err reports a failure
 	if c.pilot != nil {
 		stops.Go(func() { _ = c.pilot.Stop(context.Background()) }) // a failure was logged
 	}
@@ -164,9 +165,9 @@ func (c *Cluster) Done() <-chan struct{} { return c.done }
 // and after Stop.
 func (c *Cluster) Err() error { return c.host.Err() }
 
-// Host returns the Host with this process's replicas, for its status and metrics. There the id of a
-// group is its name and a suffix, which is new each time that the name is created. Leave it to the
-// Cluster to start, remove and delete replicas.
+// Host returns the Host with this process's replicas, for its status and metrics. On the Host, a group's ID is its name
+// plus a suffix, which is new each time that the name is created. Leave it to the Cluster to start, remove and delete
+// replicas.
 func (c *Cluster) Host() *node.Host { return c.host }
 
 // bound returns a context that also ends when the process stops, with the cause raft.ErrStopped.
@@ -179,7 +180,7 @@ func (c *Cluster) bound(ctx context.Context) (context.Context, context.CancelFun
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// sleep reports whether d has passed before ctx has ended.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -18,31 +18,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// localCopy is the directory as this process knows it, and the state machine of its member.
+// localCopy is this process's copy of the directory group's state. It is also the state machine of the local member.
 //
-// After a restart, a member applies its log only when a leader says what is committed. So that the
-// process can serve without that leader, it keeps a journal of what it has applied. Readers see the
-// state from the journal until the member has caught up with it. The same goes for a state that
-// another process has sent, because the member does not hear its leader.
+// After a restart, a member applies its log only once a leader sends the commit index. To serve without that leader,
+// the process keeps a journal of the applied state. Readers see the journal's state until the member has caught up with
+// it. The same holds for a state fetched from another process while the member can't reach its leader.
 type localCopy struct {
 	bridge.VersionHold
 
-	writing chan struct{} // full for a whole change, with the journal and the watchers
+	writing chan struct{} // a lock that covers a whole change, including the journal and the watchers
 	journal journal
 	watches []func(directory.Changes)
 
-	current atomic.Bool   // the copy has been up to date since the process has started
-	version atomic.Uint32 // of the directory, as far as the member has applied
+	current atomic.Bool   // the copy has been up to date at least once since the process started
+	version atomic.Uint32 // the directory group's format version, as applied by the member
 	// keysMayExpire is true while all processes have [expiringKeysLabel].
 	keysMayExpire atomic.Bool
 
 	mu      sync.RWMutex
 	applied *directory.State
-	saved   *directory.State                  // nil once applied has taken its place
+	saved   *directory.State                  // the journal's or a fetched state; nil once applied has caught up
 	next    chan struct{}                     // closed at the next change
 	waiters map[string]map[chan struct{}]bool // see follow
 	fetched int                               // how many states have come from other processes
-	// The copy has all that was committed before the last of these times.
+	// firstSync is when the first sync succeeded. The copy has everything that was committed before lastSync.
 	firstSync, lastSync time.Time
 }
 
@@ -55,14 +54,14 @@ func openCopy(dir string, log *slog.Logger) *localCopy {
 	return d
 }
 
-// write waits until no other change is under way. That may take as long as the disk does.
+// write takes the lock for changes, and returns the function that releases it. It may block on another change's disk
+// I/O.
 func (d *localCopy) write() (done func()) {
 	d.writing <- struct{}{}
 	return func() { <-d.writing }
 }
 
-// read calls f with the state, which may be stale. f must not block, or keep the state. It may keep
-// the records.
+// read calls f with the state, which may be stale. f must not block, or retain the state. It may retain the records.
 func (d *localCopy) read(f func(*directory.State)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -86,8 +85,8 @@ func (d *localCopy) changed() <-chan struct{} {
 	return d.next
 }
 
-// follow returns a channel that gets a value whenever the record of a name may have changed, until
-// stop is called. So a change does not wake those who wait for other groups.
+// follow returns a channel that is signaled whenever the record of name may have changed, until stop is called. Unlike
+// changed, it ignores changes of other groups.
 func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -105,13 +104,13 @@ func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
 	}
 }
 
-// watch has f called after each change. f may read, and must not block.
+// watch registers f to be called after each change. f may call read, and must not block.
 func (d *localCopy) watch(f func(directory.Changes)) {
 	defer d.write()()
 	d.watches = append(d.watches, f)
 }
 
-// syncMark is the beginning of an attempt to bring the copy up to date.
+// syncMark records the start of an attempt to bring the copy up to date.
 type syncMark struct {
 	at      time.Time
 	fetched int
@@ -124,8 +123,8 @@ func (d *localCopy) beginSync() syncMark {
 	return syncMark{at: time.Now(), fetched: d.fetched}
 }
 
-// confirm notes that such an attempt has succeeded. A peer's state, unless it is nil, replaces the
-// copy. The saved state goes even if its index is higher: the directory may have gone back in time.
+// confirm records that the sync attempt m has succeeded. peers is the state fetched from another process, or nil. An
+// older saved state is discarded even if its index is higher, because the directory group may have been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()
@@ -149,7 +148,7 @@ func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	}
 }
 
-// currentWithin reports whether the copy has all that was committed until a short time ago.
+// currentWithin reports whether the copy has everything that was committed more than limit ago.
 func (d *localCopy) currentWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -163,7 +162,7 @@ func (d *localCopy) age() time.Duration {
 	return time.Since(d.firstSync)
 }
 
-// publish announces a change of the applied state, unless readers see the saved one.
+// publish announces a change of the applied state, unless readers still see a newer saved state.
 func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	if d.saved != nil {
 		if d.applied.Index < d.saved.Index {
@@ -176,7 +175,7 @@ func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	d.announce(ch, steps)
 }
 
-// announce stores a change of what readers see, and tells them.
+// announce writes a visible change to the journal, and notifies the watchers and waiters.
 func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	if ch.All {
 		d.journal.rewrite(cmp.Or(d.saved, d.applied))
@@ -200,7 +199,7 @@ func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	}
 }
 
-// nudge puts a value into a channel, unless that is full.
+// nudge signals a channel without blocking.
 func nudge(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -16,22 +16,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A deletion can't be undone once the directory has it, so the deliveries come first. Only the group's leader can make
-// sure that no event is appended after its last look. So Delete asks the leader to end the group when nothing waits,
-// and tells the directory afterwards.
+// A deletion can't be undone once the directory group has recorded it, so the deliveries must finish first. Only the
+// group's leader can ensure that no event is appended after its last check. So Delete asks the leader to end the group
+// once all events are delivered, and records the deletion afterwards.
 
-// endRequest begins the body of that request, which is routed like a command. A process of release 7 refuses it with
-// raft.ErrFormat. The time to wait and the id of the group follow. The reply is empty if nothing waits any more.
-// Otherwise it is a text that says how many events do, after heldPrefix if there is no point in asking again.
+// endRequest is the prefix of a request to end a group, which is routed like a command. The time to wait and the
+// group's ID follow. A process of release 7 rejects it with raft.ErrFormat. The reply is empty if all events are
+// delivered. Otherwise it says how many are not, and begins with heldPrefix if retrying is pointless.
 const (
 	endRequest = "\xc1end when delivered"
 	heldPrefix = "held: "
 )
 
-// maxEndTimeouts bounds, in election timeouts, how long a group refuses commands for one such request.
+// maxEndTimeouts bounds, in election timeouts, how long a group refuses commands for one endRequest.
 const maxEndTimeouts = 8
 
-// howToDiscard names the means to delete a group with its events.
+// howToDiscard tells users how to delete a group together with its undelivered events.
 const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 
 // mustAwaitDeliveries reports whether a group may only be deleted once its leader has confirmed that no event waits.
@@ -56,7 +56,7 @@ func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bo
 }
 
 // endWhenDelivered returns nil once a group has ended with all its events delivered, or when another deletion or a
-// restore has got ahead of this one.
+// restore has come first.
 func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
 	overtaken := func() bool {
 		now := c.dir.group(g.Name)
@@ -86,7 +86,7 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 
 func whyUndelivered(waiting string, failure error, tooOld bool, ended error) error {
 	if call, ok := errors.AsType[*raft.Error](failure); ok {
-		failure = call.Err // its outcome is not that of the deletion
+		failure = call.Err // drop the outcome, which describes only that call
 	}
 	const orDiscard = ", or delete the group with its events by " + howToDiscard
 	switch {
@@ -102,7 +102,7 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	return err
 }
 
-// askToEnd sends one request, and returns the leader's reply.
+// askToEnd sends one endRequest, and returns the leader's reply.
 func (c *Cluster) askToEnd(ctx context.Context, g directory.Group, wait time.Duration) (waiting string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*wait+attemptTimeouts*c.timeout)
 	defer cancel()
@@ -116,7 +116,7 @@ func isEndRequest(call *groupCall) bool {
 	return call.op == opApply && bytes.HasPrefix(call.body, []byte(endRequest))
 }
 
-// serveEnd serves that request on the group's leader.
+// serveEnd serves an endRequest on the group's leader.
 func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (groupAnswer, error) {
 	r := rpc.Fields{Rest: call.body[len(endRequest):]}
 	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
@@ -129,8 +129,8 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		defer cancel()
 		return m.AwaitDeliveries(ctx, howToDiscard)
 	}
-	// The group takes commands during the first wait, because a receiver may need them to succeed. It takes none during
-	// the second, which busy writers would otherwise keep from ending.
+	// The group accepts commands during the first wait, because a receiver may depend on them. It refuses them during
+	// the second wait, which might otherwise never end under a steady load.
 	await()
 	mayDeliver := m.MayDeliver()
 	if mayDeliver {
@@ -149,12 +149,13 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
-	// The directory ends the group if no event can come in between, or if some replicas may not know the last entry.
+	// Leave it to the directory group to end this group if no event can be appended meanwhile, or if some replicas may
+	// not understand bridge.End.
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil
 	}
-	// Another leader would have admitted commands, hence the term.
+	// Require the same term, because another leader would have accepted commands.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
-	c.replicas.enqueue(call.group) // to tell the directory, even if the caller is gone
+	c.replicas.enqueue(call.group) // report the end to the directory group, even if the caller is gone
 	return groupAnswer{}, err
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every process is a member of the directory, and the autopilot chooses the voters. That member
-// runs beside the Host, on the same transport. So the planner never takes it for a tenant, and it
-// never sleeps: its leader knows which processes are alive.
+// Every process is a member of the directory group, and the autopilot chooses the voters. That member runs outside the
+// Host, on the same transport. So the planner never treats it as an application group, and it never quiesces, which
+// lets its leader know which processes are alive.
 
 const (
-	// attemptTimeouts is for how many election timeouts one request to the directory may wait.
+	// attemptTimeouts is the timeout of one request to the directory group, in election timeouts.
 	attemptTimeouts = 5
-	// retriesPerTimeout sets the pause after a request has failed.
+	// retriesPerTimeout is how often a failed request is retried within one election timeout.
 	retriesPerTimeout = 10
 )
 
@@ -81,8 +81,8 @@ func (c *Cluster) launchDirectory() error {
 	return nil
 }
 
-// bootstrapMode keeps a process with a cluster's groups from founding a directory by itself. Theirs
-// may still exist, on a process that starts later.
+// bootstrapMode keeps a process that stores a cluster's groups from bootstrapping a directory group automatically. The
+// original directory group may still exist, on a process that starts later.
 func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	for id := range c.host.Stored() {
 		if directory.Made(id) {
@@ -92,7 +92,7 @@ func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	return c.opts.Bootstrap
 }
 
-// admit keeps the directory's configuration within the limit of processes.
+// admit enforces the limit on the number of processes, and then calls Options.Admit.
 func (c *Cluster) admit(a autopilot.Applicant, conf raft.Configuration) error {
 	if _, listed := conf.Peer(a.ID); !listed && len(conf.Members()) >= directory.MaxProcesses {
 		return errTooManyProcesses
@@ -103,7 +103,7 @@ func (c *Cluster) admit(a autopilot.Applicant, conf raft.Configuration) error {
 var errTooManyProcesses = errors.New("the cluster has 256 processes, which is the limit; stop " +
 	"one and wait for Options.DeadAfter, or start another cluster")
 
-// member returns this process's member of the directory, once that runs.
+// member returns this process's member of the directory group. It waits until that member runs.
 func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	select {
 	case <-c.launched:
@@ -117,7 +117,7 @@ func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	}
 }
 
-// ask repeats a request to the directory until it succeeds, or ctx or the member ends.
+// ask retries a request to the directory group until it succeeds or fails permanently, or ctx ends.
 func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) error) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -141,9 +141,9 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 	}
 }
 
-// propose has the directory apply a command, perhaps more than once, and returns when this
-// process's copy has it. The error is a refusal from package directory, or leaves the outcome open.
-// It wraps [raft.ErrVersion] if the command has to wait until all processes are upgraded.
+// propose replicates a command in the directory group, perhaps more than once, and returns when the local copy has
+// applied it. After any error but a rejection from package directory, the outcome is unknown. The error wraps
+// [raft.ErrVersion] if the command has to wait until all processes are upgraded.
 func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 	if err := cmd.Check(); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (c *Cluster) proposeOnce(
 	ctx context.Context, n *node.Node, cmd directory.Command,
 ) (refusal, err error) {
 	cmd = cmd.For(c.dir.version.Load())
-	var needs uint32 // to the Raft group, version 1 of the format is no version
+	var needs uint32 // format version 1 corresponds to Raft group version 0
 	if cmd.Version() > 1 {
 		needs = cmd.Version()
 	}
@@ -172,11 +172,11 @@ func (c *Cluster) proposeOnce(
 	return refusal, err
 }
 
-// upgraded reports whether all processes run this release, and can no longer go back. It asks
-// nobody, so it may be late.
+// upgraded reports whether all processes run this release, and can no longer roll back. It reads only local state, so
+// it may lag.
 func (c *Cluster) upgraded() bool { return c.dir.version.Load() >= directory.Version }
 
-// await returns when the copy satisfies a condition, or with the cause for which ctx has ended.
+// await waits until the local copy satisfies a condition. If ctx ends first, it returns the context's cause.
 func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) error {
 	for {
 		changed, ok := c.dir.changed(), false
@@ -210,8 +210,8 @@ func (c *Cluster) awaitGroup(
 	}
 }
 
-// whileLeading calls f each time that this process has become the directory's leader, and its copy
-// is current. The context ends soon after the leadership, so two leaders' calls may overlap.
+// whileLeading calls f each time that this process has become the directory group's leader, once its copy is current.
+// The context is canceled soon after the leadership ends, so two leaders' calls may overlap.
 func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	c.spawn(func() {
 		n, err := c.member(c.life)
@@ -243,7 +243,7 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	})
 }
 
-// keepRegistered tells the directory of this run of the process, and again if it was forgotten.
+// keepRegistered registers this run of the process with the directory group, and again whenever the record is removed.
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
@@ -260,13 +260,13 @@ func (c *Cluster) keepRegistered() {
 	c.awaitClaims()
 	c.awaitMet()
 	for warned := false; c.await(c.life, missing) == nil; {
-		self.State = keeper.Board().State(self.ID) // a drain outlasts the directory's record
+		self.State = keeper.Board().State(self.ID) // the local drain record survives the loss of the process's record
 		empty, upgraded := c.isNew(), c.upgraded()
 		err := c.propose(c.life, directory.Command{
 			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: empty},
 		})
 		if err == nil && empty && !upgraded && c.drained(self.ID) {
-			// Version 1 ignores Empty. It can end a drain, and refuses to end a retirement.
+			// Format version 1 ignores Empty, so undrain explicitly. That is rejected for a retired process.
 			active := &directory.SetState{ID: self.ID, State: notice.Active}
 			_ = c.propose(c.life, directory.Command{SetState: active})
 		}

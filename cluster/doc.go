@@ -10,9 +10,9 @@
 // service.RunCluster, which passes the [Cluster] to your routes. A program with its own server
 // calls [Start] instead.
 //
-// The cluster's directory is a Raft group that records the processes and the groups, and every
-// process keeps a copy of it. Creating, deleting and repairing groups needs a majority of the
-// directory's voters. Commands and queries need only a majority of their own group.
+// The directory group is a Raft group that records the processes and the groups. Every process keeps a local copy of
+// its state. Creating, deleting and repairing groups needs a majority of the directory group's voters. Commands and
+// queries need only a majority of their own group.
 //
 // A cluster has at most 256 processes and 100,000 groups. docs/SHARDING.md is the guide, and
 // docs/CLUSTER_OPERATIONS.md says how to operate one.

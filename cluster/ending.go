@@ -15,17 +15,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// appliedService answers when this process's copy of the directory has reached an index.
+// appliedService replies once this process's local copy has reached a given index.
 const appliedService = "applied"
 
-// endGroup has a replica put the last entry into its group's log, and tells the directory. So the
-// majority that decides is the true one, wherever the group has moved.
+// endGroup appends bridge.End to a group's log, and then reports that to the directory group. So the group's actual
+// majority decides, even if the recorded replica list is out of date.
 func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
 		return err
 	}
 	if !hasEnded(n) {
-		return nil // a wrapper of the state machine has kept the entry from it, so collect must do
+		return nil // a wrapper of the state machine swallowed the entry; collect ends the group instead
 	}
 	return c.reportEnded(ctx, id)
 }
@@ -39,9 +39,9 @@ func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
 	return c.propose(ctx, directory.Command{Ended: []raft.GroupID{id}})
 }
 
-// collect runs on the directory's leader, see [directory.Collector].
+// collect runs a [directory.Collector] on the leader of the directory group.
 func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
-	// One more timeout allows for clocks that differ in speed.
+	// Expiry has one extra timeout, to allow for clock drift.
 	collector := directory.Collector{
 		Patience: attemptTimeouts * c.timeout, Expiry: (trustTimeouts + 1) * c.timeout,
 	}
@@ -56,7 +56,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 				commands = collector.Decide(s, time.Since(begun), poll)
 			})
 			for _, cmd := range commands {
-				_ = c.propose(ctx, cmd) // the next round sees what is left
+				_ = c.propose(ctx, cmd) // the next iteration retries a failed command
 			}
 		}
 		if waits {
@@ -70,7 +70,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 	}
 }
 
-// poll asks all processes whether their copies have what this one has.
+// poll asks all processes whether their local copies have caught up with this process's.
 func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -87,7 +87,7 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 		if errs[i] != nil {
 			poll.Behind = append(poll.Behind, p.ID)
 		}
-		// A process that only counts as dead may be behind a partition, and serve there.
+		// Only retired processes count as lost. One that is merely considered dead may still serve behind a partition.
 		if p.State == notice.Retired && slices.Contains(silent, p.ID) {
 			poll.Lost = append(poll.Lost, p.ID)
 		}

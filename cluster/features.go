@@ -7,14 +7,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// expiringKeysLabel is a label of the directory's member in each process that understands typed.ExpiringKey.
+// expiringKeysLabel is set on the directory group's member in each process that understands typed.ExpiringKey.
 //
 // No group may use such keys before all processes have the label. An older process could not take over a replica of
-// that group, and would pass requests on without their expiry. A new version of the directory would say the same as
-// the label, but would also keep clusters that never use such keys from rolling back.
+// that group, and would forward requests without their expiry. A new format version would say the same as the label,
+// but would also keep clusters that never use such keys from rolling back.
 const expiringKeysLabel = "jraft/expiring-keys"
 
-// withFeatures returns the labels of the directory's member with [expiringKeysLabel], if there is room for it.
+// withFeatures returns labels plus [expiringKeysLabel], unless that would exceed the limits on labels.
 func withFeatures(id raft.PeerID, labels map[string]string) map[string]string {
 	more := maps.Clone(labels)
 	more[expiringKeysLabel] = "1"

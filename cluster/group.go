@@ -16,19 +16,17 @@ import (
 
 // Group is a [typed.Target] that works on any process. Its methods may be called concurrently.
 //
-// Commands go to the group's leader, through another process if the link to it is cut. A query runs
-// on this process's replica if it can, and otherwise on the leader, or with [node.Stale] or
-// [node.MaxStale] on any voter. It passes over programs that don't know it as this one does, and
-// fails with [raft.ErrVersion] if none does. Calls wait for a leader until their context ends, and
-// follow it when it moves. They need no quorum of the directory, unless this process does not know
-// the name. A Stale query waits, too, once the replica has heard neither from the directory nor
-// from its group's leader for ten election timeouts.
+// Commands go to the group's leader, through another process if the direct link is broken. A query runs on this
+// process's replica if it can, and otherwise on the leader, or with [node.Stale] or [node.MaxStale] on any voter. It
+// skips replicas whose program has an incompatible definition of the query, and fails with [raft.ErrVersion] if all
+// have. Calls wait for a leader until their context ends, and follow it when it moves. They need no quorum of the
+// directory group, unless this process does not know the name. A Stale query waits, too, once the replica has heard
+// neither from the directory group nor from its own group's leader for ten election timeouts.
 //
-// A command is sent again only if it is known not to be in the log, or if it has a [typed.Key].
-// Without a key, it fails with the outcome [raft.Unknown] when the leader's process falls silent.
-// So that one query can't end one process after another, it fails with [raft.ErrNoLeader] when
-// another process falls silent while it runs there. A query that panics fails with an error, also
-// if its replica is in the caller's process.
+// A command is sent again only if it is known not to be in the log, or if it has a [typed.Key]. Without a key, it fails
+// with the outcome [raft.Unknown] when the leader's process stops answering. If another process stops answering while
+// it runs a query, the query fails with [raft.ErrNoLeader], so that it can't crash one process after another. A query
+// that panics fails with an error, even if its replica is in the caller's process.
 type Group struct {
 	routeHandle
 	route route
@@ -42,18 +40,17 @@ type routeHandle = bridge.Handle[node.ReadOption]
 //
 //	job, err := enqueue.Do(ctx, c.Group("acme"), "payload")
 //
-// Calls fail with [ErrNoGroup] if there is no such group. Like an open file, the target stays with
-// the group that its first call has found. After that was deleted, calls fail even if the name is
-// in use again, so no retry reaches a later group. The target does follow a restore of its group.
+// Calls fail with [ErrNoGroup] if there is no such group. Like an open file, the target stays bound to the group that
+// its first call has found. After that group is deleted, calls fail even if the name is in use again, so no retry
+// reaches a later group. The target does follow a restore of its group.
 func (c *Cluster) Group(name string) *Group {
 	g := &Group{route: route{c: c, name: name}}
 	g.routeHandle = bridge.NewHandle(&g.route)
 	return g
 }
 
-// Apply implements [typed.Target]. It is [node.Node.Apply] on the group's leader, for a command
-// from [typed.CommandOf.Encode]. It refuses [node.Once], for which there are keys, and ignores
-// [node.NoForward].
+// Apply implements [typed.Target]. It is [node.Node.Apply] on the group's leader, for a command from
+// [typed.CommandOf.Encode]. It rejects [node.Once] (use [typed.Key] instead), and ignores [node.NoForward].
 func (g *Group) Apply(
 	ctx context.Context, cmd []byte, opts ...node.ApplyOption,
 ) (result node.Result, err error) {
@@ -71,15 +68,15 @@ func (g *Group) Apply(
 	return node.Result{Index: answer.index, Term: answer.term, Value: answer.value()}, err
 }
 
-// route leads to one group, by its name until the first call, and then by its lineage.
+// route identifies the group of a [Group]: by name until the first call, and then by its lineage.
 type route struct {
 	c    *Cluster
 	name string
 
 	mu      sync.Mutex
 	lineage raft.GroupID // see [directory.Group.Lineage]
-	// guessed: it is pinned only because a command may have arrived there. The name came from a copy
-	// that was not trusted, and may have belonged to a later group even then.
+	// guessed is true if the route is pinned only because a command may have reached that group. The name was resolved
+	// from a stale copy, and may already have belonged to a later group.
 	guessed bool
 }
 
@@ -100,11 +97,11 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the record of the group that calls go to: Ready, Deleting or Restoring. A name
-// from a copy that is not trusted is only a place to try: it may belong to a later group by now.
+// record returns the record of the group that calls go to, whose phase is Ready, Deleting or Restoring. It does not pin
+// the route from a stale copy, because the name may belong to a later group by now.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if lineage, _ := r.pinned(); lineage == "" {
-		trusted := r.c.upgraded() && r.c.trusted() // version 1 does not reserve names
+		trusted := r.c.upgraded() && r.c.trusted() // format version 1 does not reserve names
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
 		}
@@ -124,10 +121,10 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 var errNameReused = errors.New("an earlier attempt went to a group that was deleted, and the " +
 	"name has a new one; to reach that, call Cluster.Group again")
 
-// noGroup is the lineage of a route whose concurrent calls have met two groups of its name.
+// noGroup is the lineage of a route whose concurrent calls have reached two different groups with its name.
 const noGroup raft.GroupID = "/"
 
-// pin makes all later calls go to a group.
+// pin binds all later calls to the group with the given lineage.
 func (r *route) pin(lineage raft.GroupID, guessed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

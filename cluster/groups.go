@@ -19,9 +19,9 @@ var ErrNoGroup = directory.ErrNoGroup
 // Create makes an empty group, and returns when every process can use it. If the group exists, that
 // is no error, and it keeps its state. A name has 1 to 48 letters, digits or any of "._-".
 //
-// Create waits until ctx ends for the directory, for Options.Replicas processes to have joined, and
-// for the deletion or the restore of a group of that name. If [raft.OutcomeOf] the error is not
-// NotAppended, the cluster may complete the creation by itself. It is always safe to call again.
+// Create waits until ctx ends for the directory group, for Options.Replicas processes to have joined, and for the
+// deletion or the restore of a group of that name. If [raft.OutcomeOf] the error is not NotAppended, the cluster may
+// complete the creation by itself. It is always safe to call again.
 //
 // The error wraps [node.ErrTooManyGroups] if the cluster has 100,000 groups, or as many as fit into
 // the HostOptions.MaxGroups of its processes.
@@ -34,7 +34,7 @@ func (c *Cluster) Create(ctx context.Context, name string) error {
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
 	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
-		return raft.NotAppended, err // unless the group was adopted
+		return raft.NotAppended, err // only an adopted group may have an invalid name
 	}
 	g, err := c.lookUp(ctx, name)
 	if err != nil {
@@ -57,7 +57,7 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 		g = c.dir.group(name)
 		break
 	}
-	// A group that is deleted meanwhile counts as created before that.
+	// If the group is deleted meanwhile, the creation still counts as successful.
 	g, err = c.awaitGroup(ctx, name, func(now directory.Group) bool {
 		return now.Created != g.Created || now.Phase == "" || now.Phase == directory.Ready ||
 			!settled(now)
@@ -76,8 +76,8 @@ func tooManyGroups(limit int) error {
 var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
 	"created and deleted meanwhile")
 
-// record proposes a creation. It repeats that only while the name has stayed as it was, so that it
-// does not undo a deletion of the group that its first attempt has made.
+// record proposes a creation. It retries only while the name's record is unchanged, so that it can't recreate a group
+// that its first attempt created and someone else then deleted.
 func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	touched, stop := c.dir.follow(create.Name)
 	defer stop()
@@ -169,11 +169,10 @@ func whyNotDeleted(g directory.Group) string {
 // minute or when ctx ends, or the application has a feed and the group can't tell, the error wraps
 // [typed.ErrUndelivered], and the group continues. [Cluster.Discard] deletes it anyway.
 //
-// Delete waits until ctx ends for the directory, and for a majority of the group. A group that
-// has none, or hangs, ends when every process that may have a replica has learned of the deletion,
-// or an operator has retired it. If [raft.OutcomeOf] the error is Committed, the deletion has
-// begun, and the cluster completes it by itself. It is safe to call again, unless the name has been
-// created again since.
+// Delete waits until ctx ends for the directory group, and for a majority of the group. A group that has no majority,
+// or hangs, ends when every process that may have a replica has learned of the deletion, or was retired by an operator.
+// If [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by itself. It is
+// safe to call again, unless the name has been created again since.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -181,8 +180,9 @@ func (c *Cluster) Delete(ctx context.Context, name string) error {
 	return callError("delete", name, outcome, err)
 }
 
-// Discard is [Cluster.Delete] without the wait for deliveries: events that are not delivered yet are lost. Use it for
-// a copy that is held, or for a group whose delivery, receiver or majority is gone for good.
+// Discard is [Cluster.Delete] without the wait for deliveries: events that are not delivered yet are lost. Use it for a
+// copy of a group that is on hold (see [typed.Release]), or for a group whose delivery, receiver or majority is gone
+// permanently.
 func (c *Cluster) Discard(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -222,14 +222,13 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 	return raft.Committed, err
 }
 
-// Groups returns the sorted names of the groups. A group is listed from the end of its creation to
-// the end of its deletion. The list reflects every Create and Delete that has returned before, on
-// any process, so Groups waits until ctx ends for the directory, and for a new one to have taken in
-// the groups that exist.
+// Groups returns the sorted names of the groups. A group is listed from the end of its creation to the end of its
+// deletion. The list reflects every Create and Delete that has returned before, on any process. So Groups waits until
+// ctx ends for the directory group to answer and, if that is new, to adopt the existing groups.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// No group has this name. So a new directory first takes in the groups that exist.
+	// Look up a name that no group has, which waits until a new directory group has adopted the existing groups.
 	if _, err := c.lookUp(ctx, ""); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
 	}
@@ -245,9 +244,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// resolve returns the record of a group that is Ready, which may be stale. It asks the directory
-// only if the copy has none. It waits for the end of a deletion: until then, another process may
-// still get an answer from the group.
+// resolve returns the record of a Ready group, which may be stale. It contacts the directory group only if the local
+// copy has no such record. It waits for a deletion to finish, because until then another process may still get an
+// answer from the group.
 func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil

@@ -15,18 +15,19 @@ import (
 // Health is the verdict on a whole cluster that raftctl and the page show. Its size does not grow
 // with the number of groups.
 type Health struct {
-	// Quorum: the directory has answered. Otherwise the verdict rests on this process's copy of it.
+	// Quorum is true if the directory group has answered. Otherwise the verdict is based on this process's copy of its
+	// state.
 	Quorum bool
-	// Spare is how many more voters the weakest group can lose. The directory counts as one.
+	// Spare is how many more voters the weakest group can lose. The directory group is included.
 	Spare int
 	// Processes counts the processes in each state: up, failed, silent, and dead, which is silent for
 	// Options.DeadAfter. Groups counts the groups: ok, creating, deleting, unlisted, unconfirmed,
 	// degraded and unavailable. All keys are always there, and later releases may add some.
 	Processes, Groups map[string]int
-	// Problems and Warnings name groups by their names. One that is not about groups counts none.
+	// Problems and Warnings identify groups by name. Groups is 0 in a finding that is not about groups.
 	Problems, Warnings []node.HostFinding
 
-	// Paused: an operator has paused repair and balancing.
+	// Paused is true if an operator has paused repair and balancing.
 	Paused bool
 	// Moves is how many moves of replicas and leaders are under way or planned.
 	Moves int

@@ -11,18 +11,18 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// journal is the file with a process's copy of the directory: an image, and the commands since. It
-// repeats what the member's log has, so a failure to read or write it is only logged.
+// journal is the file that stores the local copy: an image of the state, followed by the commands since. It duplicates
+// the member's log, so a failure to read or write it is only logged.
 type journal struct {
 	dir string
 	log *slog.Logger
 
-	file        vfs.File // nil: the next change rewrites it
+	file        vfs.File // if nil, the next change rewrites the file
 	size, limit int64
 	failing     bool
 }
 
-// journalSlack keeps a small directory from being rewritten every few commands.
+// journalSlack keeps a small state from being rewritten every few commands.
 const journalSlack = 64 << 10
 
 func (j *journal) path() string { return filepath.Join(j.dir, "copy") }
@@ -40,8 +40,8 @@ func (j *journal) load() (s *directory.State) {
 	return s
 }
 
-// append stores the steps that have led to a state. It rewrites the file whenever that has doubled,
-// so the average cost of a step does not grow with the state.
+// append stores the encoded commands that have led to s. It rewrites the file whenever its size has doubled, so the
+// average cost of a command does not grow with the state.
 func (j *journal) append(steps []byte, s *directory.State) {
 	if j.file == nil || j.size > j.limit {
 		j.rewrite(s)
@@ -59,7 +59,7 @@ func (j *journal) rewrite(s *directory.State) {
 	j.note(j.replace(image))
 }
 
-// replace opens a file that has only an image. After a crash there is the old file or the new one.
+// replace atomically replaces the file by one that contains only image, and opens it.
 func (j *journal) replace(image []byte) error {
 	files, temporary := vfs.OS(), j.path()+".tmp"
 	_ = files.Remove(temporary) // left by a crash; if it stays, Create fails

@@ -54,7 +54,7 @@ func (c operated) Call(ctx context.Context, to raft.PeerID, message []byte) ([]b
 	return answer, err
 }
 
-// undelivered marks an error, and keeps its text.
+// undelivered marks an error as [relay.ErrNotSent], and keeps its text.
 type undelivered struct{ error }
 
 // Is is for [errors.Is].
@@ -135,7 +135,7 @@ func (c operated) RepairStatus() *clusterhealth.RepairStatus {
 // Adopt implements [clusterhealth.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	name, _ := c.Stray(g.Group)
-	life, _ := strconv.ParseUint(g.Life, 16, 64) // empty: the group has none
+	life, _ := strconv.ParseUint(g.Life, 16, 64) // empty if the group has no life ID
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
 		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
 		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups, Life: life,
@@ -151,7 +151,7 @@ func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error 
 	err := c.order(ctx, "drain "+string(id),
 		directory.Command{SetState: &directory.SetState{ID: id, State: state}})
 	if errors.Is(err, directory.ErrRetired) {
-		return nil // that includes a drain
+		return nil // a retired process is already drained
 	}
 	return err
 }
@@ -172,7 +172,7 @@ func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
 
-// order proposes a command, and gives the error its outcome.
+// order proposes an operator's command, and adds the outcome to any error.
 func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
 	err := c.propose(ctx, cmd)
 	for _, refusal := range []error{

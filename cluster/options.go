@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// Options say how processes find their cluster, and what its groups look like. Give the same to
-// all, except for Zone and Labels. Admit is required, and so is Seeds or SeedName.
+// Options say how processes find their cluster, and what its groups look like. Use the same options in all processes,
+// except for Zone and Labels. Admit is required, and so is Seeds or SeedName.
 type Options struct {
 	// Seeds are the transport addresses of some or all processes. A majority of them must agree to
 	// bootstrap the cluster. To join it later, one is enough.
@@ -31,23 +31,23 @@ type Options struct {
 	// A process that stores a cluster's groups always waits for that command.
 	Bootstrap node.BootstrapMode
 
-	// Replicas is how many voters each group has, and the directory. It is an odd number up to 15.
-	// Default 3. If you raise it, existing groups grow. If you lower it, they keep their voters.
+	// Replicas is how many voters each group has, including the directory group. It is an odd number up to 15. Default
+	// 3. If you raise it, existing groups grow. If you lower it, they keep their voters.
 	Replicas int
-	// DeadAfter is how long a group must have been unable to use a voter before that is replaced, as
-	// when its process is silent or the replica has failed. Allow for a reboot. Default 10 minutes.
+	// DeadAfter is how long a voter must have been unusable before it is replaced, as when its process is silent or the
+	// replica has failed. Allow for a reboot. Default 10 minutes.
 	DeadAfter time.Duration
 
-	// Zone names what this process fails together with, such as a rack. The voters of each group are
-	// spread over the zones. Default: a zone of its own.
+	// Zone names this process's failure domain, such as a rack. The voters of each group are spread over the zones.
+	// Default: a zone of its own.
 	Zone string
 	// Labels describe this process to the others, within the limits of [node.Options].Labels. The
 	// zone counts as one of them.
 	Labels map[string]string
 
-	// HoldVersion keeps the cluster's directory at its present format, so that the processes can be
-	// rolled back to the previous release of this library. A Configure that lowers Version implies it.
-	// What needs the new format waits until no process holds it; see docs/UPGRADE_NOTES.md.
+	// HoldVersion keeps the directory group at its present format, so that the processes can be rolled back to the
+	// previous release of this library. A Configure that lowers Version implies it. Features that need the new format
+	// wait until no process sets it; see docs/UPGRADE_NOTES.md.
 	HoldVersion bool
 
 	// Configure, if set, adjusts the options of a replica before it starts: Snapshot, VerifyInterval
@@ -66,7 +66,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// validate checks what the autopilot would not, or would report under another name.
+// validate checks the options that the autopilot would not check, or would report under another name.
 func (o *Options) validate() error {
 	var errs []error
 	refuse := func(wrong bool, format string, args ...any) {

@@ -11,29 +11,29 @@ import (
 )
 
 const (
-	// foundingTimeouts is for how many election timeouts the first founders may try, before the group
-	// gets another id and other founders. With one of them down, the first election waits for four.
+	// foundingTimeouts is how many election timeouts a group's first bootstrap attempt may take, before the group gets
+	// a new ID and new initial voters. If one of those voters is down, the first election is delayed by four.
 	foundingTimeouts = 12
-	// maxFoundings is how many groups are founded at once, so that a burst does not time out.
+	// maxFoundings limits concurrent bootstraps, so that a burst of creations does not time out.
 	maxFoundings = 128
 )
 
-// placer is what the directory's leader remembers while it gives groups their ids and founders.
+// placer holds the state with which the directory group's leader assigns IDs and initial voters to new groups.
 type placer struct {
 	*Cluster
 	member *node.Node
 	series directory.Series   // the ids that this leader has proposed
-	tries  map[string]attempt // by name
+	tries  map[string]attempt // keyed by group name
 }
 
-// attempt is a founding. Each has twice the time of the last one that was too slow.
+// attempt is one attempt to bootstrap a group. After an attempt times out, the next gets twice the time.
 type attempt struct {
 	id       raft.GroupID
 	since    time.Time // when this leader first saw it
 	patience time.Duration
 }
 
-// placeGroups runs on the directory's leader.
+// placeGroups assigns IDs and initial voters to new groups. It runs on the leader of the directory group.
 func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 	p := placer{Cluster: c, member: member}
 	for ctx.Err() == nil {
@@ -48,7 +48,7 @@ func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 			}
 		})
 		if len(place.Groups) > 0 {
-			_ = c.propose(ctx, directory.Command{Place: &place}) // the next round sees what is left
+			_ = c.propose(ctx, directory.Command{Place: &place}) // the next iteration retries after a failure
 		}
 		select {
 		case <-changed:
@@ -58,7 +58,7 @@ func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 	}
 }
 
-// working returns the processes that could found a group now.
+// working reports for each process whether it could bootstrap a group now.
 func (p *placer) working() map[raft.PeerID]bool {
 	s := p.member.Status()
 	works := map[raft.PeerID]bool{s.ID: !s.DiskFull}
@@ -69,8 +69,8 @@ func (p *placer) working() map[raft.PeerID]bool {
 	return works
 }
 
-// due returns the groups that get founders next, and whether any group is unfinished. It looks at
-// no more groups than may be founded at once.
+// due returns the groups that need initial voters now, and whether any creation is unfinished. It returns at most
+// maxFoundings groups.
 func (p *placer) due(
 	s *directory.State, works map[raft.PeerID]bool,
 ) (due []directory.Group, unfinished bool) {
@@ -102,7 +102,7 @@ func (p *placer) due(
 	return due[:min(len(due), maxFoundings)], len(tries)+len(due) > 0
 }
 
-// mayFound reports whether most founders of a group work, and have not restarted.
+// mayFound reports whether a majority of a group's initial voters are working, and have not restarted.
 func mayFound(s *directory.State, g directory.Group, works map[raft.PeerID]bool) bool {
 	able := 0
 	for _, f := range g.Founders {
@@ -128,8 +128,8 @@ func (p *placer) plan(
 		place.Groups = append(place.Groups,
 			directory.Placement{Name: g.Name, Was: g.Changed, Founders: founders})
 	}
-	// If the directory lacks ids that were proposed, they may be in use all the same: it may have been
-	// restored. So they are never proposed again.
+	// Start a new series if the state lacks IDs that this leader has proposed. They may be in use anyway, if the
+	// directory group was restored, so they must never be proposed again.
 	if last := p.series.Last; last == 0 || last != s.Issued(p.series.Tag) ||
 		last+maxFoundings > directory.MaxInSeries {
 		p.series = directory.Series{Tag: newTag(s)}

@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reconcile founds, ends or deletes this process's replica of a group, if the copy of the directory
-// says so. The copy may be stale: a deletion is final, and a founding needs a permit.
+// reconcile bootstraps, ends or deletes the local replica of a group, as the local copy requires. That is safe even if
+// the copy is stale: a deletion is final, and a bootstrap needs a permit (see replicas.permits).
 func (c *Cluster) reconcile(id raft.GroupID) error {
 	permit, current := c.replicas.takePermit(id), c.dir.current.Load()
 	st := c.recordOf(id)
@@ -26,8 +26,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 		c.log.Warn("cluster: this process stores another group than the one that the cluster has "+
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
-	// A founder without a permit has restarted. It takes part with an empty replica, which can found
-	// nothing by itself, unless the copy is only replaying that phase.
+	// An initial voter without a permit has restarted. It takes part with an empty replica, which can't bootstrap the
+	// group by itself. It does not while the copy is stale, and may only be replaying the Founding phase.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
@@ -35,7 +35,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	if !runs && (stored || founder || permit != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
 		if permit != nil {
-			// The other founders may have been quicker. They still count on this one.
+			// Start the replica even if the other initial voters have finished the bootstrap, because they still count
+			// on it.
 			if o.Peers = peersOf(permit); founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
@@ -60,7 +61,7 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	}
 	c.replicas.unstarted.Delete(id)
 	switch {
-	case g.Counted(): // the replica here is of another life
+	case g.Counted(): // the local replica has another life ID, so it is not the deleted group's
 		return c.reportDropped(id, g)
 	case n != nil && st.givenUp:
 		return c.dropUnused(id, n)
@@ -68,7 +69,7 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	return nil
 }
 
-// remove deletes a replica. If its state machine hangs, that goes on in the background.
+// remove deletes a replica. If its state machine hangs, the deletion continues in the background.
 func (c *Cluster) remove(id raft.GroupID) error {
 	ctx, cancel := context.WithTimeout(c.life, c.timeout)
 	defer cancel()
@@ -79,7 +80,7 @@ func (c *Cluster) remove(id raft.GroupID) error {
 	return err
 }
 
-// dropUnused deletes the replica of a founding that was given up, unless it has data.
+// dropUnused deletes the replica of an abandoned bootstrap attempt, unless it has data.
 func (c *Cluster) dropUnused(id raft.GroupID, n *node.Node) error {
 	used, err := c.hasData(n)
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	return c.reportDropped(id, g)
 }
 
-// reportDropped tells the directory, if that waits for it, that this process has no replica.
+// reportDropped tells the directory group that this process has no replica, if a deletion is waiting for that.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil
@@ -136,18 +137,18 @@ func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	}
 }
 
-// milestone is what the directory waits to hear from a group.
+// milestone is an event in a group's lifecycle that a replica must report to the directory group.
 type milestone int
 
 const (
 	noMilestone milestone = iota
-	founding              // it has committed an entry
-	claiming              // it exists, and then that it works
-	restoring             // it has its backup
-	ending                // it has committed its last entry
+	founding              // the group has committed an entry
+	claiming              // the group exists, and later that it works
+	restoring             // the group has restored its backup
+	ending                // the group has committed its last entry
 )
 
-// reporter is a goroutine that waits for a group, and tells the directory.
+// reporter is a goroutine that waits for a replica to reach a milestone, and reports it to the directory group.
 type reporter struct {
 	milestone milestone
 	replica   *node.Node
@@ -180,8 +181,8 @@ func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	})
 }
 
-// reportFounded tells the directory when a group has committed an entry. A replica with data does
-// so at once: that directory has gone back in time.
+// reportFounded tells the directory group when a group has committed an entry. A replica that already has data reports
+// at once, because then the directory group was rolled back.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.recordOf(id); st.Staged() {
@@ -190,7 +191,7 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 		if _, err := n.Read(ctx); err != nil {
 			return err
 		}
-		// One report is enough, unless the group's leader can't reach the directory.
+		// Followers report later. The leader's report is enough, unless it can't reach the directory group.
 		if n.Status().Role != node.Leader && !sleep(ctx, c.timeout) {
 			return ctx.Err()
 		}
@@ -198,8 +199,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 	return c.propose(ctx, directory.Command{Ready: id})
 }
 
-// awaitVersion gives a staged group a moment to rise to the program's version. Until then it would
-// refuse every backup that has one.
+// awaitVersion waits briefly for a staged group to reach the program's version. Until then the group would reject
+// backups of that version.
 func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -207,8 +208,8 @@ func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	}
 }
 
-// locateAll tells the replicas where their peers are, if a process has another address than before.
-// It returns the addresses.
+// locateAll passes the processes' addresses to all replicas, if any differs from before. It returns the current
+// addresses.
 func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
 	now, moved := map[raft.PeerID]string{}, false
 	var peers []raft.Peer

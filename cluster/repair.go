@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// startRepair lets the directory's leader move this process's replicas, and has this process repair
-// the cluster whenever it is that leader.
+// startRepair lets the directory group's leader move this process's replicas, and runs the repair loop whenever this
+// process is that leader.
 func (c *Cluster) startRepair() error {
 	c.repairLoop = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
@@ -41,15 +41,15 @@ func (c operated) Ready(ctx context.Context) error {
 	}
 	err := c.repairLoop.Ready(ctx)
 	if err == nil && c.filling.Swap(false) {
-		_ = vfs.OS().Remove(c.fillingPath()) // if it stays, the next start is only more cautious
+		_ = vfs.OS().Remove(c.fillingPath()) // a leftover file only makes the next start's readiness check stricter
 	}
 	return err
 }
 
 func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
 
-// beginFilling reports whether the process has started without replicas, and has not been ready
-// since. A file remembers that, because the process may restart when it has only some of them.
+// beginFilling reports whether the process started without replicas, and has not been ready since. A file records that,
+// because the process may restart after receiving only some of its replicas.
 func (c *Cluster) beginFilling() bool {
 	files := vfs.OS()
 	empty := len(slices.Collect(c.host.Stored())) == 0
@@ -77,7 +77,7 @@ func (c *Cluster) drained(id raft.PeerID) (drained bool) {
 	return drained
 }
 
-// ownNotice returns what this disk says about the process; empty: it has never joined.
+// ownNotice returns this process's drain state as stored on its own disk, or "" if it has never joined.
 func (c *Cluster) ownNotice() notice.State {
 	for _, p := range notice.Unwrap(c.host).Board().Processes {
 		if p.ID == c.hostOpts.ID {
@@ -87,14 +87,14 @@ func (c *Cluster) ownNotice() notice.State {
 	return ""
 }
 
-// isNew reports whether the disk is empty. The release 8c3307c8 stores no notice of an active
-// process.
+// isNew reports whether the process has an empty data directory. It also checks for replicas, because release 8c3307c8
+// stores no drain record for an active process.
 func (c *Cluster) isNew() bool {
 	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
 }
 
-// keepNotice stores on this disk what the directory says about this run of the process. So a drain
-// outlasts the directory, and ends with the disk.
+// keepNotice copies this process's drain state from the directory group to the local disk. So a drain survives the loss
+// of the directory group, and ends when the disk is replaced.
 func (c *Cluster) keepNotice() {
 	keeper := notice.Unwrap(c.host)
 	var p directory.Process
@@ -104,7 +104,7 @@ func (c *Cluster) keepNotice() {
 	}
 	for c.await(c.life, differs) == nil {
 		var err error
-		if c.ownNotice() == notice.Retired { // the directory has gone back in time
+		if c.ownNotice() == notice.Retired { // the directory group was rolled back
 			err = c.propose(c.life,
 				directory.Command{SetState: &directory.SetState{ID: p.ID, State: notice.Retired}})
 		} else {
@@ -118,7 +118,8 @@ func (c *Cluster) keepNotice() {
 	}
 }
 
-// unfitness returns why this process can't be given replicas: it stops, or learns of no changes.
+// unfitness returns an error if this process must not get replicas, because it is stopping or its member of the
+// directory group is not running.
 func (c *Cluster) unfitness() error {
 	n := c.pilot.Node()
 	if n == nil || c.life.Err() != nil {

@@ -8,16 +8,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replicaRecord is what the copy of the directory says about this process's replica of a Raft
-// group.
+// replicaRecord holds what the local copy says about this process's replica of a Raft group.
 type replicaRecord struct {
-	directory.Group      // zero: there is no record
+	directory.Group      // zero if there is no record
 	dead, givenUp   bool // see directory.State.Dead and GivenUp
-	// otherLife: the directory speaks of an adopted group, and the replica here belongs to another one
-	// of that id.
+	// otherLife is true if the record is of an adopted group, and the local replica belongs to another group with that
+	// ID.
 	otherLife bool
-	// claimable: the directory has not seen the group work, or never heard of it, and its name is
-	// open.
+	// claimable is true if the directory group has not seen the group work, or does not know the group and its name is
+	// available.
 	claimable bool
 }
 
@@ -43,8 +42,8 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 	return st
 }
 
-// hasData reports whether a replica stores a command or a snapshot. Then its group has been Ready,
-// whatever the directory says.
+// hasData reports whether a replica stores a command or a snapshot. If so, its group was once Ready, whatever the
+// directory group says.
 func (c *Cluster) hasData(n *node.Node) (bool, error) {
 	return bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host).HasData(n)
 }

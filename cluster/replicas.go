@@ -13,33 +13,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each process founds and deletes its own replicas, as its copy of the directory says. It looks at
-// a group only when that group's record has changed, and at all of them only after a start or a
-// snapshot. Moving and rebuilding replicas is left to package placement.
+// Each process bootstraps and deletes its own replicas, following its copy of the directory group's state. It
+// reconciles a group only when that group's record has changed, and all groups only after a start or a snapshot. Moving
+// and rebuilding replicas is left to package placement.
 
 // maxReconciling is how many groups a process reconciles at once.
 const maxReconciling = 32
 
-// replicas is the queue of groups that a process has to look at. It has each group at most once.
+// replicas is the queue of groups that a process has to reconcile. It holds each group at most once.
 type replicas struct {
 	wake      chan struct{}
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
 
 	mu        sync.Mutex
-	all       bool // look at every group
-	addresses bool // look at those of the processes
+	all       bool // every group must be reconciled
+	addresses bool // the processes' addresses must be checked for changes
 	queue     []raft.GroupID
 	due       map[raft.GroupID]bool // in the queue, or to be put there when it is no longer busy
 	busy      map[raft.GroupID]bool
 	failed    map[raft.GroupID]bool // to be tried again, and logged already
-	// permits are the groups that this process may bootstrap. It gets one by applying the entry that
-	// names this very run as a founder, which happens once, and uses it up when the replica starts.
-	// So neither a replay, nor a restored directory, nor a lost disk can make it found a group again.
+	// permits holds the groups that this process may bootstrap. It gets a permit by applying the entry that names its
+	// current run ID as an initial voter, which happens once, and consumes it when the replica starts. So neither a
+	// replay, nor a restored directory group, nor a lost disk can make it bootstrap a group again.
 	permits   map[raft.GroupID][]directory.Founder
 	reporters map[raft.GroupID]reporter
 }
 
-// startReplicas starts the stored replicas, and then follows the directory.
+// startReplicas starts the stored replicas, and then begins to reconcile them with the local copy.
 func (c *Cluster) startReplicas() {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
@@ -49,7 +49,7 @@ func (c *Cluster) startReplicas() {
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
-			c.replicas.unstarted.Store(id, true) // reconcile tries again, and reports
+			c.replicas.unstarted.Store(id, true) // reconcile retries, and logs the error
 		}
 	}
 	c.dir.watch(c.noteChanges)
@@ -60,10 +60,10 @@ func (c *Cluster) startReplicas() {
 func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
 	defer cancel()
-	// A drained process still starts what it has stored: the mover does that before it deletes.
+	// A drained process may still start a stored replica, because package placement starts it before deleting it.
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
-	if !c.upgraded() { // a deletion may count the replicas, and has to know of this one
+	if !c.upgraded() { // in format version 1 a deletion counts the replicas, so register this one
 		err = c.propose(ctx,
 			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
@@ -77,8 +77,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	return n, err
 }
 
-// runReplica starts a replica with the application's state machine. In o, only Group, Peers,
-// Bootstrap and FirstIndex count. It refuses a group that the copy knows to be deleted.
+// runReplica starts a replica with the application's state machine. It uses only Group, Peers, Bootstrap and FirstIndex
+// of o. It rejects a group that the local copy knows to be deleted.
 func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if st := c.recordOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
@@ -97,7 +97,7 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	}
 	if c.opts.Configure != nil {
 		if c.opts.Configure(name(), &all); all.Version < c.version {
-			c.dir.HoldVersion() // the stored replicas start before the directory's member
+			c.dir.HoldVersion() // in time, because stored replicas start before the directory group's member
 		}
 	}
 	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap

@@ -13,10 +13,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group that is missing or does not work is restored in three steps: the cluster founds a staged
-// group, that gets the backup like any other group, and then it takes over the name. The group's
-// own state says whether it has the backup. If so, its replicas take the last step, too, so that a
-// directory which has gone back in time takes it again.
+// A missing or broken group is restored in three steps: the cluster bootstraps a staged group, the backup is restored
+// into it as into any other group, and then it takes over the name. The staged group's own state says whether it has
+// the backup. If so, its replicas also perform the last step, so that it is repeated after a rollback of the directory
+// group.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
@@ -35,7 +35,7 @@ func (c operated) Stage(
 ) (adminjson.ClusterGroup, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// Only a log that begins after index 1 has a first snapshot, which carries the mark.
+	// Only a log that begins after index 1 has an initial snapshot, which carries the flag of bridge.Staged.
 	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
@@ -66,7 +66,7 @@ func (c *Cluster) staged(name string) (g directory.Group) {
 func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// No client finds this name. So a new directory first takes in the groups that exist.
+	// Look up a name that no client can use, which waits until a new directory group has adopted the existing groups.
 	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
 		stage.Limit, err = c.awaitProcesses(ctx)
 	}
@@ -113,7 +113,7 @@ func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
 	}
 }
 
-// discardStaged gives up the restore of a name, if the copy has one.
+// discardStaged deletes the staged group of a name, if the local copy has one.
 func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 	g := c.staged(name)
 	if g.Phase == "" {
@@ -152,8 +152,7 @@ func (c operated) Discard(ctx context.Context, name string) error {
 // AwaitsBackup implements [clusterhealth.Cluster].
 func (operated) AwaitsBackup(n *node.Node) bool { return awaitsBackup(n) }
 
-// awaitsBackup reports whether a replica has the state of a group that was founded for a backup,
-// and has not applied that.
+// awaitsBackup reports whether a replica belongs to a staged group, and has not applied the backup yet.
 func awaitsBackup(n *node.Node) bool {
 	m := bridge.Find[bridge.Staged](n.StateMachine())
 	return m == nil || m.AwaitsBackup()
@@ -166,7 +165,8 @@ func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
-	// A replica may have applied nothing so far, or only be trying the backup.
+	// Check with a linearizable read, because the replica may have applied nothing yet, or only be doing a trial
+	// restore.
 	awaits, err := node.Query(ctx, n, func() (bool, error) { return awaitsBackup(n), nil })
 	if awaits {
 		return errRestoring

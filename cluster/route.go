@@ -18,11 +18,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A call goes to one replica at a time. The replica serves it or refuses it, and a process that is
-// asked for a detour sends it once, to the replica that the caller has named. So only the caller's
-// process decides about another attempt, and it knows all outcomes.
+// A call goes to one replica at a time, which serves or rejects it. A process that relays a call (a detour) sends it
+// once, to the replica that the caller has named. So only the caller's process decides on retries, and it knows the
+// outcomes of all attempts.
 
-// router is what a process needs for the calls of [Group].
+// router holds the process-wide state for routing the calls of [Group].
 type router struct {
 	host   bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
 	sample fsm.StateMachine // tells package typed which application the groups have
@@ -31,7 +31,7 @@ type router struct {
 	panicLog rate.Sometimes
 
 	mu      sync.RWMutex
-	leaders map[raft.GroupID]raft.PeerID // who has served the last call
+	leaders map[raft.GroupID]raft.PeerID // the process that served each group's last call
 }
 
 func (c *Cluster) startRouter() error {
@@ -51,7 +51,7 @@ func (c *Cluster) startRouter() error {
 func (r *router) forgetChanged(ch directory.Changes) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// The limit is for groups whose last call has ended after their deletion.
+	// The size limit removes entries that calls have added after their group was deleted.
 	if ch.All || len(r.leaders) > 2*directory.MaxGroups {
 		clear(r.leaders)
 	}
@@ -74,8 +74,8 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 	}
 }
 
-// findGroup returns the record of a name. Only the directory's leader can say that there
-// is none, because the group may just have been created.
+// findGroup returns the record of a name. Only the directory group's leader can confirm that there is none, because the
+// group may just have been created.
 func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
 	if err := c.awaitFirstSync(ctx); err != nil {
 		return directory.Group{}, err
@@ -92,7 +92,7 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, 
 	return g, err
 }
 
-// do has a replica serve a call. Its errors are a *raft.Error.
+// do tries replicas until one serves the call. Its errors are of type *raft.Error.
 func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	c := r.c
 	s := search{self: c.hostOpts.ID, timeout: c.timeout, heldAt: time.Now()}
@@ -117,7 +117,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 			r.pin(call.lineage, true)
 			return groupAnswer{}, r.fail(call, outcome, cause)
 		case errors.Is(err, ErrNoGroup):
-			s.refusal = cause // only the directory knows whether a restore has replaced the group
+			s.refusal = cause // only the directory group knows whether a restore has replaced the group
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
 		default:
@@ -128,8 +128,8 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	}
 }
 
-// next returns the hop to try and the process to send to, and sets the call's group. It pauses when
-// all were asked.
+// next returns the hop to try and the process to send to, and sets the call's group. It pauses after all replicas have
+// been tried.
 func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft.Peer, error) {
 	c := r.c
 	for {
@@ -164,8 +164,8 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft
 	}
 }
 
-// Until a deletion is complete, a process with a stale copy may still be served. So nobody is told
-// before then that there is no group.
+// Until a deletion is complete, the group may still serve a process with a stale copy. So callers get ErrNoGroup only
+// afterwards.
 var (
 	errDeleting = fmt.Errorf("%w: the group is being deleted", raft.ErrNoLeader)
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
@@ -178,7 +178,8 @@ func (c *Cluster) choose(
 ) (hop, raft.Peer, bool) {
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
-		// This process's replica runs the caller's program, and a query that ends it ends no other.
+		// Prefer the local replica for a query. It runs the caller's program, and a crash there affects no other
+		// process.
 		leader := c.router.host.Leader(n)
 		if first = leader.ID; call.op == opQuery && (call.local() || c.reaches(leader)) {
 			first = c.hostOpts.ID
@@ -197,7 +198,7 @@ func (c *Cluster) choose(
 	}
 }
 
-// reaches reports whether a replica knows a leader, and nothing is known against the link to it.
+// reaches reports whether leader is set, and is not known to be unreachable.
 func (c *Cluster) reaches(leader raft.Peer) bool {
 	if leader.ID == "" {
 		return false
@@ -208,7 +209,7 @@ func (c *Cluster) reaches(leader raft.Peer) bool {
 
 var errMissed = errors.New("its heartbeats have stopped, or it is stalled")
 
-// reach returns the address of a process, or why it is of no use to send it anything now.
+// reach returns the address of a process, or an error if the process is unknown or unreachable.
 func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	to := raft.Peer{ID: id}
 	if id == c.hostOpts.ID {
@@ -216,7 +217,7 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	}
 	var p directory.Process
 	if c.dir.read(func(s *directory.State) { p, _ = s.Process(id) }); id == hint.ID {
-		to.Addr = hint.Addr // the copy may be older than the process
+		to.Addr = hint.Addr // the local copy may not list the process yet
 	}
 	if to.Addr = cmp.Or(p.Addr, to.Addr); to.Addr == "" {
 		return to, fmt.Errorf("process %s is not in the directory", id)

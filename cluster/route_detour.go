@@ -11,10 +11,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// detourService sends a call on to a process that its caller can't reach.
+// detourService forwards a call to a process that the caller can't reach directly.
 const detourService = "detour"
 
-// serveDetour makes one attempt, and returns its outcome as it is.
+// serveDetour forwards a call once, and returns its outcome unchanged.
 func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
 	id, encoded, err := decodeDetour(body)
 	var call groupCall
@@ -26,8 +26,8 @@ func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) (
 		to, err = c.reach(id, raft.Peer{})
 	}
 	if err == nil {
-		// More often the process is gone than the link. A command that was sent to it would end with
-		// an unknown outcome, instead of waiting for the next leader.
+		// Ping first, because a dead process is more likely than a broken link. A command sent to it would fail with an
+		// unknown outcome, instead of waiting for the next leader.
 		err = c.ping(ctx, to)
 	}
 	if err != nil {
@@ -45,7 +45,8 @@ func (c *Cluster) ping(ctx context.Context, to raft.Peer) error {
 	return nil
 }
 
-// answersThrough reports whether a process answers on a detour. It asks for a group that none has.
+// answersThrough reports whether process id can be reached through process via. It queries a group that no Host has,
+// and expects the rejection.
 func (c *Cluster) answersThrough(ctx context.Context, id, via raft.PeerID) bool {
 	helper, err := c.reach(via, raft.Peer{})
 	if err == nil {
@@ -56,7 +57,7 @@ func (c *Cluster) answersThrough(ctx context.Context, id, via raft.PeerID) bool 
 	return errors.Is(err, raft.ErrNotLeader)
 }
 
-// anyOther returns a process at random, or nothing if the choice falls on this one.
+// anyOther returns a random process, or "" if the choice falls on this process.
 func (c *Cluster) anyOther() (id raft.PeerID) {
 	c.dir.read(func(s *directory.State) {
 		if all := s.Processes(); len(all) > 0 {

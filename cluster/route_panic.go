@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 )
 
-// panicLogInterval is the least time between two stacks of queries in the log, because clients decide how often a
+// panicLogInterval is the minimum time between logged stack traces of queries, because clients control how often a
 // query panics.
 const panicLogInterval = 10 * time.Second
 
@@ -18,7 +18,7 @@ const maxPanicText = 1000
 // recoverQuery turns a panic of a query into the error of its call. It must be deferred.
 //
 // A caller can't know whether the replica is in its own process, so it gets an error in both cases. Otherwise a watch
-// in a goroutine of the program would end the process with all its groups, and then the next process.
+// in a goroutine of the program would crash the process with all its groups, and then the next process.
 func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 	p := recover()
 	if p == nil {

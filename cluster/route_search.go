@@ -12,58 +12,57 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file decides whom a call asks next, and when it gives up. It has no I/O and no clock.
+// This file decides which replica a call tries next, and when it gives up. It has no I/O and no clock.
 
 const (
-	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
-	// query. It doubles each time that it was too short.
+	// readTimeouts is for how many election timeouts a replica may initially wait to be fresh enough for a query. The
+	// wait doubles after each timeout.
 	readTimeouts = 2
-	// ownShare divides that time for the replica of the caller's own process.
+	// ownShare divides that wait for the caller's local replica.
 	ownShare = 8
-	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has
-	// slowed down.
+	// roundsPerTimeout is how often in an election timeout a call tries all replicas, at its maximum backoff.
 	roundsPerTimeout = 20
-	// suspectTimeouts is for how long a query is suspected of having ended a process.
+	// suspectTimeouts is for how many election timeouts a query is suspected of having crashed a process.
 	suspectTimeouts = 60
-	// watchTimeouts is for how long a watch or a poll looks for a replica. Their contexts may never
+	// watchTimeouts is for how many election timeouts a watch or a poll looks for a replica. Their contexts may never
 	// end.
 	watchTimeouts = 10
 )
 
-// hop is the way to a replica: straight, or through another process.
+// hop is a path to the replica on process to: direct if via is empty, and otherwise through process via.
 type hop struct{ to, via raft.PeerID }
 
-// search is the state of one call that looks for a replica to serve it. It asks them in rounds.
+// search is the state of one call that looks for a replica to serve it. It tries the replicas in rounds.
 type search struct {
 	self    raft.PeerID
-	timeout time.Duration // of elections
+	timeout time.Duration // the election timeout
 
 	hint    raft.Peer   // the leader that the last refusal has named
-	namedBy raft.PeerID // whose refusal that was, unless it was this process's
-	helper  raft.PeerID // through which to ask all replicas, if none could be reached
-	refusal error       // the last one
+	namedBy raft.PeerID // the process that sent hint, unless that was this process
+	helper  raft.PeerID // a process through which to try the replicas that can't be reached directly
+	refusal error       // why the last attempt failed
 	pause   time.Duration
-	waited  time.Duration // all pauses
+	waited  time.Duration // sum of all pauses
 
-	// In this round:
+	// These fields describe the current round.
 	asked    []hop
-	answered []hop // by the replica's process itself
-	hopeful  bool  // a replica has refused for a reason that may pass
+	answered []hop // hops on which the replica's own process answered
+	hopeful  bool  // a replica refused for a reason that may be temporary
 	missed   bool  // a replica could not be asked
-	mismatch error // a replica's program does not know the query as this one does
+	mismatch error // a replica's program has an incompatible definition of the query
 
-	earlier   []raft.PeerID // whose release can't check the shape of a query
-	unchecked bool          // those get the query without it
+	earlier   []raft.PeerID // processes whose release can't check a query's shape
+	unchecked bool          // send the query to those processes without its shape
 
-	awaits bool        // the last request has run no query
-	lost   raft.PeerID // has fallen silent while it had the query
+	awaits bool        // the last request only waited, and ran no query
+	lost   raft.PeerID // the last process that stopped answering while it had the query
 	lostAt time.Time
 
-	heldAt time.Time // when the call began, or a replica last held it
+	heldAt time.Time // when the call began, or a replica was last serving it
 }
 
-// next returns the most promising hop that was not tried in this round. It begins with the
-// likely processes, and asks this one's replica last unless it is among those.
+// next returns the most promising hop that was not tried in this round. It begins with the likely processes, and tries
+// the local replica last unless it is among them.
 func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok bool) {
 	try := func(to, via raft.PeerID) bool {
 		heard := func(a hop) bool { return a.to == to }
@@ -88,10 +87,10 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok 
 	return h, ok
 }
 
-// unreachable notes why nothing was sent on a hop.
+// unreachable records why nothing was sent on a hop.
 func (s *search) unreachable(h hop, err error) {
 	s.missed = true
-	// That the leader is silent says more than that others have named it.
+	// Prefer the error that the leader is unreachable to the redirects of the other replicas.
 	if s.refusal == nil || h == (hop{to: s.hint.ID}) {
 		s.refusal = err
 	}
@@ -118,8 +117,8 @@ func (s *search) shaped(to raft.PeerID) bool {
 	return !s.unchecked || !slices.Contains(s.earlier, to)
 }
 
-// failed notes the cause of an attempt that has had no effect. It returns the error that ends the
-// call, or nil if there should be another attempt.
+// failed records the cause of an attempt that has had no effect. It returns the error that ends the call, or nil if the
+// call should be retried.
 func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) error {
 	is := func(err error) bool { return errors.Is(cause, err) }
 	answered := !is(rpc.ErrNotServed) && !is(rpc.ErrNoAnswer)
@@ -138,7 +137,7 @@ func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) erro
 		} else if !slices.Contains(s.earlier, h.to) {
 			s.earlier = append(s.earlier, h.to)
 		}
-		if !call.followers { // those that have refused for not leading may serve it now
+		if !call.followers { // allow followers from now on, and try again those that have refused
 			call.followers, s.hopeful, s.asked = true, false, []hop{h}
 		}
 		s.refusal = cause
@@ -155,19 +154,19 @@ func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) erro
 	return nil
 }
 
-// follow notes whom a refusal names as the leader.
+// follow records the leader that a refusal names.
 func (s *search) follow(h hop, leader raft.Peer) {
 	if s.hint, s.namedBy = leader, ""; h.via == "" && h.to != s.self {
 		s.namedBy = h.to
 	}
 }
 
-// suspects reports whether a query must end, now that a process has not answered it. No recover
-// catches an overflowed stack or exhausted memory, so the query could end each replica in turn.
+// suspects reports whether a query must fail because process id has not answered it. A stack overflow or exhausted
+// memory can't be recovered, so retries could crash each replica in turn.
 //
-// A process that ends breaks its connections. So one that has neither acknowledged the query nor
-// interrupted it was gone before, and the query gets another attempt. It gets only one, because not
-// every transport tells that apart.
+// A crash breaks the process's connections. So if the query was not interrupted (see rpc.ErrInterrupted), the process
+// was down before, and the query is retried. It is retried only once, because not every transport can tell the two
+// cases apart.
 func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now time.Time) bool {
 	if call.op != opQuery || s.awaits {
 		return false
@@ -177,8 +176,8 @@ func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now
 	return second || interrupted
 }
 
-// ended notes an attempt that has failed. A replica that has held a watch for longer than it may
-// take to read has been serving it.
+// ended records a failed attempt. If a replica has kept a watch for longer than a read may take, it counts as having
+// served the watch until now.
 func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
 		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
@@ -187,7 +186,7 @@ func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	}
 }
 
-// abandoned returns an error if a call that waits for news has found no replica for too long.
+// abandoned returns an error if no replica has served a watch or a poll for too long.
 func (s *search) abandoned(call *groupCall, now time.Time) error {
 	limit := watchTimeouts * s.timeout
 	if !call.waits() || now.Sub(s.heldAt) < limit {
@@ -201,11 +200,12 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 // knows the query.
 func (s *search) endRound(anyOther func() raft.PeerID) error {
 	straight := func(h hop) bool { return h.via == "" && h.to != s.self }
-	// Those that answer may have left the group, and never learn who leads it.
+	// Also use a helper after a while, because the replicas that answer may have left the group, and never learn its
+	// leader.
 	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) || s.waited >= s.timeout/4 {
 		s.helper = anyOther()
 	}
-	// The replica that knows the query has often just restarted, and may still count as silent.
+	// Keep waiting for an unreachable replica: the one that knows the query has often just restarted.
 	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
 		s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {
@@ -220,7 +220,7 @@ func (s *search) endRound(anyOther func() raft.PeerID) error {
 	return nil
 }
 
-// judge returns what the error of an attempt means for the call, and its cause.
+// judge splits the error of an attempt into the call's outcome and the cause.
 func (call *groupCall) judge(err error) (raft.Outcome, error) {
 	outcome := raft.OutcomeOf(err)
 	if e, ok := err.(*raft.Error); ok {
@@ -235,7 +235,7 @@ func (call *groupCall) judge(err error) (raft.Outcome, error) {
 	return outcome, err
 }
 
-// elsewhere are the causes for which a replica refuses what another one may serve.
+// elsewhere lists the errors after which another replica may still serve the call.
 var elsewhere = []error{
 	raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring,
 	raft.ErrRemoved, raft.ErrStopped, raft.ErrFailed, raft.ErrDiverged, context.DeadlineExceeded,

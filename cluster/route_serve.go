@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Watches have a service of their own, so that they take no room from commands and queries. One
-// group gets half of each limit at most, see shares.
+// Watches have their own service, so that they can't use up the capacity for commands and queries. One group gets at
+// most half of each limit; see shares.
 const (
 	groupService = "group"
 	watchService = "watch"
@@ -22,8 +22,8 @@ const (
 	maxCallBytes = 2 * rpc.MaxBytes
 )
 
-// allowProcess is the rpc.Service.Allow for the processes that this one's copy of the directory
-// lists. A certificate of the cluster is not enough.
+// allowProcess is an rpc.Service.Allow that accepts only the processes that the local copy lists. A certificate of the
+// cluster is not enough.
 func (c *Cluster) allowProcess(from raft.PeerID) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped
@@ -36,7 +36,7 @@ func (c *Cluster) allowProcess(from raft.PeerID) error {
 	return nil
 }
 
-// offer serves the calls of other processes under the name of a service.
+// offer registers an RPC service that serves up to limit concurrent calls from other processes.
 func (c *Cluster) offer(service string, limit int) {
 	room := newShares(load{limit, maxCallBytes})
 	serve := func(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
@@ -98,11 +98,11 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 		return nil, call.refuse(errDeleted)
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
-	case !runs || st.otherLife || st.givenUp: // it may have been adopted since
+	case !runs || st.otherLife || st.givenUp: // not ErrNoGroup, because the group may have been adopted since
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	case hasEnded(n):
-		c.replicas.enqueue(call.group) // a directory that has gone back in time learns it that way
+		c.replicas.enqueue(call.group) // report the end again, in case the directory group was rolled back
 		return nil, call.refuse(errDeleted)
 	}
 	leader := c.router.host.Leader(n)
@@ -147,11 +147,11 @@ func serveCommand(
 	return groupAnswer{result.Index, result.Term, reply}, err
 }
 
-// read runs a query once, on a state that has reached the index.
+// read runs a query once. If call.once is set, it also returns the applied index of the state that it has read.
 func (c *Cluster) read(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall, o bridge.Read,
 ) (reply []byte, index raft.Index, err error) {
-	// A replica that is cut off from its group would wait for good, while others could answer.
+	// Limit the wait: a replica that is cut off from its group would wait forever, while others could answer.
 	ctx, cancel := context.WithTimeout(ctx, call.patience)
 	defer cancel()
 	o = c.bounded(o)

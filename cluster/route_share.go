@@ -12,15 +12,14 @@ type load struct{ calls, bytes int }
 
 func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes + bytes} }
 
-// admits reports whether a group gets another call: its first, or while it holds less than is free.
-// So one group gets half of the room, and n groups that hang leave a part in n+1 once their calls
-// have evened out.
+// admits reports whether a group may start another call: its first, or while it uses less than is free. So one group
+// gets at most half of the capacity, and n hung groups leave 1/(n+1) of it once their shares have evened out.
 func admits(limit, all, own load, bytes int) bool {
 	return own.calls == 0 ||
 		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
 }
 
-// shares divides the room of a service among the groups.
+// shares divides the capacity of a service among the groups.
 type shares struct {
 	limit load
 

@@ -11,13 +11,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A watch mostly waits, so it is there at every crash. But its query may also be the cause. So that
-// the caller can tell, another process runs the query in one request, and waits in the next.
+// A watch mostly waits, so it is in progress during every crash. But its query may also cause a crash. So that the
+// caller can tell the difference, a remote watch alternates between two requests: one runs the query, and the next only
+// waits for a change.
 
-// stepsPerTimeout bounds how often such a watch runs its query in vain.
+// stepsPerTimeout limits how often a remote watch reruns its query in one election timeout.
 const stepsPerTimeout = 100
 
-// sendSteps is [Cluster.send], but takes a watch through its steps until the reply has changed.
+// sendSteps is like [Cluster.send], but repeats the two requests of a remote watch until the reply has changed.
 func (c *Cluster) sendSteps(
 	ctx context.Context, s *search, h hop, peer raft.Peer, call *groupCall,
 ) (groupAnswer, error) {
@@ -36,7 +37,8 @@ func (c *Cluster) sendSteps(
 	}
 }
 
-// serveWatch serves a step, or else answers when the reply has changed.
+// serveWatch serves one request of a remote watch. If the call has neither once nor await set, it blocks until the
+// reply has changed.
 func (c *Cluster) serveWatch(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
 ) (groupAnswer, error) {
@@ -60,7 +62,7 @@ func (c *Cluster) serveWatch(
 	}
 }
 
-// awaitChange returns when a watch should read again, or why it must go elsewhere.
+// awaitChange returns nil when a watch should read again, or an error if it must move to another replica.
 func (c *Cluster) awaitChange(
 	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
 ) error {

@@ -17,7 +17,7 @@ import (
 const (
 	opApply = 1
 	opQuery = 2
-	// opShaped is an opQuery with a shape. 8c3307c8 refuses it.
+	// opShaped is an opQuery with a shape (see bridge.Query). Release 8c3307c8 rejects it.
 	opShaped = 3
 )
 
@@ -39,24 +39,24 @@ type groupCall struct {
 	group raft.GroupID
 	body  []byte // the command, or the argument of the query
 
-	lineage raft.GroupID // of the group; it is not sent
+	lineage raft.GroupID // the group's lineage; not sent
 
 	command bridge.Command
 
-	name     string // of the query
+	name     string // the query's name
 	read     bridge.Read
-	patience time.Duration // for the replica to become fresh enough
+	patience time.Duration // how long the replica may wait to become fresh enough
 	unless   []byte        // see bridge.Query
 	shape    []byte        // see bridge.Query
-	// followers: a follower may serve the query, too. It is sent only with a shape.
+	// followers allows a follower to serve the query. It and the following flags are sent only with a shape.
 	followers bool
-	poll      bool // see bridge.Query; likewise
-	// These two are the steps of a watch on another process, see route_watch.go; likewise.
-	once  bool // if the reply has not changed, answer with none, and with the index that was read
+	poll      bool // see bridge.Query
+	// once and await select the two requests of a remote watch; see route_watch.go.
+	once  bool // if the reply is unchanged, return only the index that was read
 	await bool // run no query, and answer when the replica may have reached read.AtLeast
 }
 
-// waits reports whether a replica holds the call until there is news.
+// waits reports whether the call is a watch or a poll, which blocks until something changes.
 func (call *groupCall) waits() bool { return len(call.unless) > 0 || call.poll }
 
 func (call *groupCall) opName() string {
@@ -73,12 +73,12 @@ func (call *groupCall) service() string {
 	return groupService
 }
 
-// local reports whether a replica serves the call without asking anybody.
+// local reports whether a replica serves the call without contacting other members.
 func (call *groupCall) local() bool {
 	return node.ReadMode(call.read.Mode) == node.Stale && call.read.MaxStale == 0
 }
 
-// anyVoter reports whether the call does without the leader.
+// anyVoter reports whether the call can be served without the leader.
 func (call *groupCall) anyVoter() bool {
 	return node.ReadMode(call.read.Mode) == node.Stale || call.read.MaxStale > 0
 }
@@ -116,7 +116,7 @@ func (call *groupCall) encode() []byte {
 	return append(rpc.AppendBytes(b, call.unless), call.body...)
 }
 
-// decodeCall returns a call that refers to b.
+// decodeCall decodes a call, which shares memory with b.
 func decodeCall(b []byte) (groupCall, error) {
 	r := rpc.Fields{Rest: b}
 	call := groupCall{op: r.Byte(), group: raft.GroupID(r.Bytes())}
@@ -150,18 +150,18 @@ func encodeDetour(to raft.PeerID, call []byte) []byte {
 	return append(rpc.AppendBytes(make([]byte, 0, 2+len(to)+len(call)), string(to)), call...)
 }
 
-// decodeDetour returns a call that refers to b.
+// decodeDetour reverses encodeDetour. The call shares memory with b.
 func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
 	r := rpc.Fields{Rest: b}
 	to = raft.PeerID(r.Bytes())
 	return to, r.Rest, r.Err()
 }
 
-// groupAnswer is what a replica has served.
+// groupAnswer is a replica's answer to a groupCall.
 type groupAnswer struct {
-	index raft.Index // of a command, or see groupCall.once
+	index raft.Index // the command's index; for a query see groupCall.once
 	term  raft.Term
-	reply []byte // of package typed
+	reply []byte // the encoded reply of package typed
 }
 
 // value returns node.Result.Value.

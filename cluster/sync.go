@@ -16,28 +16,28 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A copy of the directory says where to try. Before a process says that something does not exist,
-// it brings its copy up to date: from the directory's leader, or else from any process that reaches
-// it.
+// The local copy of the directory group's state may be stale, so it only suggests where to send a call. Before a
+// process reports that a group does not exist, it updates its copy: from the directory group's leader, or else from any
+// process that can reach that leader.
 
 const (
-	// trustTimeouts is for how many election timeouts a copy that was up to date can be trusted about
-	// which group has a name. It is part of the protocol: a deleted name is reserved for longer.
+	// trustTimeouts is for how many election timeouts after a sync the copy's mapping of names to groups can be
+	// trusted. It is part of the protocol: a deleted name is reserved for longer.
 	trustTimeouts = 10
-	// syncTimeouts is the pause between the syncs that keep it so.
+	// syncTimeouts is the interval of the background syncs, in election timeouts.
 	syncTimeouts = 3
 
-	// copyService answers with the current state of the directory.
+	// copyService replies with the current state of the directory group.
 	copyService = "copy"
-	// maxCopies bounds the requests for it that a process serves at once.
+	// maxCopies limits the concurrent requests to copyService.
 	maxCopies = 16
 )
 
-// fetcher gets the directory from other processes, for one caller at a time.
+// fetcher fetches the directory group's state from other processes, for one caller at a time.
 type fetcher struct {
 	turn      chan struct{}
 	begun     atomic.Uint64 // counts the attempts
-	succeeded uint64        // the last that has; it needs the turn
+	succeeded uint64        // number of the last successful attempt; guarded by turn
 }
 
 func (c *Cluster) startSync() error {
@@ -46,7 +46,7 @@ func (c *Cluster) startSync() error {
 	c.rpc.Handle(appliedService, rpc.Service{Allow: c.allowProcess, Serve: c.serveApplied})
 	c.spawn(func() {
 		for {
-			_ = c.sync(c.life) // whoever needs the copy gets the error
+			_ = c.sync(c.life) // callers that need a current copy sync too, and get the error
 			if !sleep(c.life, syncTimeouts*c.timeout) {
 				return
 			}
@@ -55,7 +55,7 @@ func (c *Cluster) startSync() error {
 	return nil
 }
 
-// sync returns when this process's copy has all that the directory had committed before the call.
+// sync returns when the local copy has everything that the directory group had committed before the call.
 func (c *Cluster) sync(ctx context.Context) error {
 	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -68,7 +68,7 @@ func (c *Cluster) sync(ctx context.Context) error {
 			}
 		})
 		err := c.readOwn(ctx, n)
-		if errors.Is(err, raft.ErrRemoved) { // a leader that can't reach it has taken it for dead
+		if errors.Is(err, raft.ErrRemoved) { // the leader removed this member as dead, so wait for the fetch
 			<-ctx.Done()
 		}
 		if cancel(); !second.Stop() && <-fetched == nil {
@@ -78,7 +78,7 @@ func (c *Cluster) sync(ctx context.Context) error {
 	})
 }
 
-// readOwn is sync by this process's own member.
+// readOwn syncs the local copy with a linearizable read on this process's own member.
 func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 	begun := c.dir.beginSync()
 	_, err := n.Read(ctx)
@@ -90,7 +90,8 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 
 var errNoCopy = errors.New("no other process reaches the directory")
 
-// fetch is sync by another process. It shares an attempt that has begun after the given one.
+// fetch syncs the local copy from another process. It returns at once if an attempt numbered above before has
+// succeeded.
 func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
 	f := &c.fetcher
 	select {
@@ -171,19 +172,19 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	return nil
 }
 
-// trusted reports whether no name in the copy can belong to a later group by now.
+// trusted reports whether the local copy is so recent that none of its names can belong to a later group yet.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether the directory has yet to learn of this run of the process, or no
-// other process gives it a copy. Otherwise it does without a link to the directory's leader.
+// needsLeader reports whether this process must reach the directory group's leader: because its current run is not
+// registered yet, or because no other process has kept its copy up to date.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
 	return own.Run != c.run || !c.trusted()
 }
 
-// bounded returns the options for a read. Unless the copy is trusted, the group may have been
-// deleted and its name given away. Then the replica needs recent word from its group.
+// bounded limits the staleness of a read while the local copy is not trusted. The group may then have been deleted and
+// its name reused, so the replica must have heard from its group recently.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 	limit := trustTimeouts * c.timeout
 	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0

@@ -8,18 +8,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ReleaseName is the name of the command that releases a held group, and Release is that command as it is in the log.
+// A held group runs no side effects until it is released. ReleaseName is the name of the command that releases it, and
+// Release is the encoding of that command in the log.
 const (
 	ReleaseName = "\xc1release"
 	Release     = "\xc1t\x01\x00\x00\x08" + ReleaseName
 )
 
-// HeldWarning is the kind of the warning that a held group has in its verdict.
+// HeldWarning is the kind of the health warning for a group whose side effects are on hold.
 const HeldWarning = "held"
 
-// Holdable is a state machine whose group may be held, so that it has no side effects.
+// Holdable is a state machine whose side effects can be put on hold.
 type Holdable interface {
-	// Held reports whether the state that this member has applied is held.
+	// Held reports whether side effects are on hold in the state that this member has applied.
 	Held() bool
 }
 
@@ -33,10 +34,10 @@ type RestoreNoter interface {
 // ErrUndelivered is typed.ErrUndelivered.
 var ErrUndelivered = errors.New("events may be undelivered")
 
-// DeletionPatience is how long the deletion of a group waits for its deliveries at most.
+// DeletionPatience is the longest that the deletion of a group waits for its events to be delivered.
 const DeletionPatience = time.Minute
 
-// Delivering is a state machine that may deliver events. Only AwaitDeliveries waits for anything.
+// Delivering is a state machine that may deliver events. Only AwaitDeliveries blocks.
 type Delivering interface {
 	// MayDeliver reports whether the program has a feed, or the applied state has recorded a delivery. A feed is enough,
 	// because another member's program may have a delivery for it.
@@ -44,9 +45,10 @@ type Delivering interface {
 	// Undelivered returns how many events wait in the state that this member has applied. An event counts once for each
 	// delivery that has yet to send it, even if only the state knows that delivery, and this member's program does not.
 	Undelivered() uint64
-	// AwaitDeliveries returns an empty text once no event waits in that state. If the group is held, or ctx ends first,
-	// the text says how many do, and what to do about it. discard names the means to delete a group with its events.
+	// AwaitDeliveries returns "" once all events in the applied state are delivered. If deliveries are on hold, or ctx
+	// ends first, it returns a message that says how many events remain, and what to do. The message includes discard,
+	// which says how to delete a group together with its events.
 	AwaitDeliveries(ctx context.Context, discard string) (waiting string)
-	// RefuseCommands has the member refuse all commands that could append events, until reopen is called.
+	// RefuseCommands makes the member reject all commands that could append events, until reopen is called.
 	RefuseCommands() (reopen func())
 }
