@@ -12,16 +12,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is the part of a machine that does more than it is asked. It is the same for all types of
-// states, so that it is compiled once: a state is a *S.
+// actor is the part of a machine that acts on its own: it runs alarms, deliveries and background work. It is not
+// generic, so that it is compiled once. Each state is passed as a *S in an any.
 type actor struct {
 	app  *registry
 	view func(f func(state any)) error // see [machine.view]
 
 	// feeds are those of the application, or copies with other deliveries, see [FeedOf.WithDelivery].
 	feeds    []*feed
-	readers  []readers // of each feed
-	backlogs []backlog // of each feed
+	readers  []readers // one element for each feed
+	backlogs []backlog // one element for each feed
 	// lacked is nil unless the state has recorded deliveries that this program does not have.
 	lacked atomic.Pointer[lackedDeliveries]
 	// refusing counts the deletions that wait for the deliveries, see RefuseCommands.
@@ -29,16 +29,17 @@ type actor struct {
 
 	// conf is never nil.
 	conf atomic.Pointer[configurationView]
-	// held and restored change only together with the state. The latter is raft.SnapshotMeta.Restored.
+	// held and restored change only together with the state. held is true while side effects are on hold; see
+	// [Release]. restored is raft.SnapshotMeta.Restored.
 	held     atomic.Bool
 	restored raft.Index
 
 	background backgroundWork
 
 	member   bridge.Member[*node.Node] // nil in a simulation
-	name     func() string             // of the group; nil: its id
+	name     func() string             // returns the group's name; if nil, the group's ID is used
 	leading  atomic.Pointer[leadership]
-	panicked atomic.Pointer[string] // what background work has panicked with
+	panicked atomic.Pointer[string] // the value of the last panic in background work
 }
 
 func (a *actor) init(app *registry, view func(func(state any)) error) {
@@ -47,7 +48,7 @@ func (a *actor) init(app *registry, view func(func(state any)) error) {
 	a.conf.Store(&configurationView{})
 }
 
-// leadership is the work of one term that the member leads.
+// leadership holds the workers of one term in which the member leads.
 type leadership struct {
 	end     context.CancelFunc
 	workers []*worker // one for each duty
@@ -98,7 +99,7 @@ func (a *actor) Lead(term raft.Term) {
 	a.wakeWorkers()
 }
 
-// wakeWorkers follows a change of the state.
+// wakeWorkers wakes the leader's workers after a change of the state.
 func (a *actor) wakeWorkers() {
 	if l := a.leading.Load(); l != nil {
 		for _, w := range l.workers {
@@ -134,19 +135,19 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 	return all
 }
 
-// These times are in election timeouts. Together they bound for how long a reader waits on a member
-// that is cut off.
+// These times are in election timeouts. Their sum bounds how long a watch or a poll waits on a member that is cut off.
 const (
-	// quietTimeouts is how long a reader waits for news before it checks that there can be any.
+	// quietTimeouts is how long a reader waits for a change before it checks that the member is in contact with its
+	// group.
 	quietTimeouts = 3
 	// contactTimeouts is how long that check may take: enough for an election, or two.
 	contactTimeouts = 5
 )
 
-// quiet returns how long a reader may wait for news before it calls [actor.checkContact].
+// quiet returns how long a reader waits for a change before it calls [actor.checkContact].
 func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.ElectionTimeout() }
 
-// checkContact returns an error unless the member keeps up with its group. It wakes no group.
+// checkContact returns an error unless the member keeps up with its group. It does not wake a quiescent group.
 func (a *actor) checkContact(ctx context.Context) error {
 	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.Commit {
 		return nil
@@ -154,7 +155,7 @@ func (a *actor) checkContact(ctx context.Context) error {
 	return a.catchUp(ctx, node.MaxStale(a.quiet()))
 }
 
-// catchUp is a read that does not wait for good.
+// catchUp calls Node.Read with a timeout of contactTimeouts.
 func (a *actor) catchUp(ctx context.Context, opts ...node.ReadOption) error {
 	patience := contactTimeouts * a.member.ElectionTimeout()
 	limited, cancel := context.WithTimeout(ctx, patience)

@@ -8,24 +8,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Alarm registers a command that the group runs by itself. The state says when: next returns the
-// time at which it has to act, or the zero time if there is nothing to do. Once the time of the log
-// has reached that, ring is called like any [Command], on every member:
+// Alarm registers a command that the group runs by itself. The state says when: next returns the time at which it has
+// to act, or the zero time if there is nothing to do. Once the log's time has reached that time, ring is called like
+// any [Command], on every member:
 //
 //	func (s *Store) NextExpiry() time.Time { ... } // the earliest deadline
 //	func (s *Store) Expire(e raft.Entry)   { ... } // removes what is due by e.Time
 //
 //	var _ = typed.Alarm(app, "expire", (*Store).NextExpiry, (*Store).Expire)
 //
-// It is never early: e.Time is not before what next returns. It is late by milliseconds, or for as
-// long as the group has no leader, so other commands may meet what is overdue. Nothing has to be
-// set again after an election, a move or a restore, and the group sleeps until the time has come.
+// An alarm is never early: e.Time is not before the result of next. It is late by milliseconds, or for as long as the
+// group has no leader, so other commands may see overdue items. Nothing has to be set again after an election, a move
+// or a restore, and the group sleeps until the time has come.
 //
-// Like a command, next must depend only on the state. Like a query, it must change nothing, and
-// should be quick. The alarm rings for as long as it is due, so ring may do a part of the work,
-// such as the first thousand things. If it does not catch up for a minute, the verdict warns.
+// Like a command, next must depend only on the state. Like a query, it must change nothing, and should be quick. The
+// alarm rings repeatedly while it is due, so ring may do a part of the work, such as the first thousand items. If it
+// does not catch up for a minute, node.Node.Health warns.
 //
-// With the option [Atomic], an alarm that would panic does not ring. The verdict warns, and other commands go on.
+// With the option [Atomic], an alarm that would panic does not ring. node.Node.Health warns, and other commands go on.
 //
 // The result is for tests: the command does nothing unless the alarm is due. The options, the name
 // and the panics are those of [Command].
@@ -43,7 +43,7 @@ func Alarm[S any](
 }
 
 func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(any) time.Time) {
-	_ = app.add(func() { // Command has checked that it is not too late
+	_ = app.add(func() { // can't fail: Command has checked that the app is not sealed
 		command.method.alarm = true
 		app.alarms = append(app.alarms, command)
 		app.duties = append(app.duties, duty{
@@ -55,22 +55,22 @@ func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(
 	})
 }
 
-// alarm is an [Alarm] on a leader. It only decides when to try: the command decides whether to
-// ring.
+// alarm schedules an [Alarm] on a leader. It only decides when to propose the command. The command itself checks
+// whether the alarm is due.
 type alarm struct {
 	actor   *actor
 	worker  *worker
 	next    func(state any) time.Time
 	command *CommandOf[struct{}, struct{}]
 
-	busySince time.Time // from when no command has handled all that was due; zero: it is not due
+	busySince time.Time // since when no command has cleared all due work; zero if not behind
 	asked     time.Time // when the last command began, by the time of the group
-	rungFor   time.Time // what next had returned before the last command
-	first     time.Time // when the first command for that time began
+	rungFor   time.Time // the result of next before the last command
+	first     time.Time // when the first command for rungFor began
 	last      time.Time // when the last command ended
 }
 
-// recheck is the longest wait for an alarm. A timer does not notice that the clock was set, or that
+// recheck is the longest wait before an alarm is checked again. A timer does not notice that the clock was set, or that
 // the machine was suspended.
 const recheck = time.Minute
 
@@ -79,7 +79,7 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	err := a.actor.view(func(s any) {
 		begun := time.Now()
 		due = a.next(s)
-		// So a next that searches the whole state holds up commands for a tenth of the time.
+		// Rest in proportion, so that a slow next blocks commands for only about a tenth of the time.
 		a.worker.rest = min(max(settle, 9*time.Since(begun)), time.Second)
 	})
 	if err != nil {
@@ -92,11 +92,11 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		}
 		return min(wait, recheck), nil
 	}
-	var pause time.Duration // none while it works off what is overdue
+	var pause time.Duration // no pause while overdue work remains
 	switch {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
-	case due.After(a.asked.Add(-settle)): // it keeps up, so let more become due for the next command
+	case due.After(a.asked.Add(-settle)): // the alarm keeps up, so batch more work into the next command
 		pause, a.busySince = settle, time.Time{}
 	}
 	if pause -= time.Since(a.last); pause > 0 {
@@ -115,9 +115,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	return 0, err
 }
 
-// ringPause returns the time between two commands of an alarm that has rung for so long, and is
-// still due at the same time. There may be much to do for that time. But the program may also have
-// forgotten to move the time, and must not fill the log.
+// ringPause returns the pause between the commands of an alarm whose due time has not moved for the duration ringing.
+// There may be much work for that time. But the program may also have forgotten to advance the time, and must not fill
+// the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < tolerated {
 		return settle

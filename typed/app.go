@@ -18,13 +18,13 @@ import (
 // one App serves any number of members and groups.
 type App[S any] struct{ registry }
 
-// registry is what an [App] is apart from the type of its state.
+// registry is the non-generic part of an [App].
 type registry struct {
 	options
 	state stateType
 
 	mu       sync.Mutex
-	sealed   bool // a machine exists, so nothing changes any longer
+	sealed   bool // a machine exists, so nothing more can be registered
 	version  uint32
 	commands map[string]*method
 	queries  map[string]*method
@@ -33,31 +33,31 @@ type registry struct {
 	// These change only in [registry.add].
 	alarms     []*CommandOf[struct{}, struct{}]
 	feeds      []*feed
-	duties     []duty // apart from those of the feeds
+	duties     []duty // excludes the duties of feeds
 	logs       []unfedLog
 	background []func(ctx context.Context, group string, n *node.Node)
 }
 
-// method is a command or a query, apart from its types.
+// method is the non-generic part of a command or a query.
 type method struct {
 	app    *registry
 	name   string
 	number int // its position among all commands and queries, in the order of registration
 	since  uint32
-	errors map[string]error // those of [Errors], by their text
+	errors map[string]error // the sentinels declared with [Errors], keyed by text
 	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
 	// error is that of the decoding. For localTimes, see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
 
-	shape    []byte // of a query, see shapeOf
+	shape    []byte // set for a query; see shapeOf
 	replaces []predecessor
 	fallback *fallback // set by [Fallback], or nil
 	panics   panicLog
 	alarm    bool // it is the command of an [Alarm]
 	timed    bool // it is a [TimedQuery]
-	feed     int  // it polls registry.feeds[feed-1]; 0: none
+	feed     int  // 1 + the index in registry.feeds of the feed that it polls, or 0
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -124,7 +124,7 @@ const maxNameBytes = 255
 var errSealed = errors.New("NewMachine was called already, and its member might have needed " +
 	"this: register everything before the service starts, best in package variables")
 
-// add makes another change of the application, unless it is too late.
+// add calls change with the lock held, unless the application is sealed.
 func (r *registry) add(change func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -195,7 +195,7 @@ func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raf
 	return m
 }
 
-// addMethod gives a method its coders, and registers it. It panics if that is not possible.
+// addMethod creates a method's coders, and registers the method. It panics on failure.
 func (r *registry) addMethod(kind usage, m *method, arg, result reflect.Type, opts []Option) {
 	check := func(what string, err error) {
 		if err != nil {

@@ -36,8 +36,8 @@ const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
 
-// notAtomicError returns why a program without [Atomic] refuses an atomic command. Own says that the program is that of
-// the leader itself.
+// notAtomicError returns why a program without [Atomic] refuses an atomic command. own is true if that program is the
+// leader's.
 func notAtomicError(own bool) error {
 	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
 	if own {
@@ -46,7 +46,7 @@ func notAtomicError(own bool) error {
 	return err
 }
 
-// noteAtomicSupport finds the members that keep commands from being atomic. As at the gate, a member that has never
+// noteAtomicSupport records the members whose programs lack [Atomic]. As in [machine.Gate], a member that has never
 // reported a schema does not count. Otherwise a new group would leave failed commands half done while a member is down.
 func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {

@@ -18,8 +18,8 @@ import (
 // The context ends when the member does, and whatever stops the member waits for f to return. A
 // panic is logged, and f is not called again.
 //
-// f does not run beside a state that is held. Its context ends before the member loads such a state, and it is called
-// anew after [Release].
+// f does not run while the group is on hold. Its context ends before the member loads a held state, and f is called
+// again after [Release].
 func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
 	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
 		panic(fmt.Sprintf("typed.Background: %v", err))
@@ -59,7 +59,7 @@ func (a *actor) resumeBackground() {
 	a.runBackground()
 }
 
-// suspendBackground ends the background work, and waits for it. The wait is limited, because the caller holds up all
+// suspendBackground cancels the background work, and waits for it. The wait is limited, because the caller blocks all
 // commands, and the work may be waiting for one.
 func (a *actor) suspendBackground() {
 	b := &a.background

@@ -62,13 +62,13 @@ func (c *callMeter) countTrialPanic(m *method) {
 // runCounted is [machine.run], and counts the command.
 func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
-	if err == nil && reply[0] != replyPanicked { // the trial has counted that
+	if err == nil && reply[0] != replyPanicked { // the trial has already counted the panic
 		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
 	}
 	return reply, err
 }
 
-// runQuery calls the method of a query, and counts the call. The caller holds the state.
+// runQuery calls the method of a query, and counts the call. The caller holds m.mu.
 func (m *machine) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
 	begun := m.meter.now()
 	defer func() {

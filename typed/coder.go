@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// ownCodec is what [Codec] was given.
+// ownCodec holds the functions that were passed to [Codec].
 type ownCodec struct {
 	marshal   func(any) ([]byte, error)
 	unmarshal func([]byte, any) error
@@ -20,11 +20,11 @@ type ownCodec struct {
 // that has an application, so [CommandOf] and [QueryOf] only pass their values on.
 type coder struct {
 	goType reflect.Type
-	own    *ownCodec // nil: packed
+	own    *ownCodec // nil for the default codec
 	packed *pack.Type
 }
 
-// newCoder returns the coder for arguments or results of a type, or why those would not survive.
+// newCoder returns the coder for arguments or results of type t, or an error if they would not survive encoding.
 func newCoder(t reflect.Type, own *ownCodec) (coder, error) {
 	packed, err := compileType(t, own, false)
 	return coder{t, own, packed}, err
@@ -58,10 +58,10 @@ func (c coder) appendWhole(b []byte, v any) ([]byte, error) {
 	return b, err
 }
 
-// checkForeign returns why what the user's codec has encoded can't be decoded here, or else, if
-// there is an outline, as the type of that name in it.
+// checkForeign returns an error if b, which the user's codec has encoded, can't be decoded. If o is not nil, it also
+// checks the value against the named type in o.
 func (c coder) checkForeign(o *pack.Outline, name, b []byte) (err error) {
-	defer func() { // the member's own goroutine calls this
+	defer func() { // a panic would crash the member's own goroutine
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the codec panics: %v", p)
 		}
@@ -73,12 +73,12 @@ func (c coder) checkForeign(o *pack.Outline, name, b []byte) (err error) {
 	return o.CheckForeign(name, c.packed, v)
 }
 
-// decode fails for anything in b that the type has no place for.
+// decode decodes b into v. It fails if b has a field that the type lacks.
 func (c coder) decode(b []byte, v any) error {
 	if c.own == nil {
 		return c.packed.Decode(b, v)
 	}
-	return c.own.unmarshal(bytes.Clone(b), v) // it may keep them, and they belong to the log
+	return c.own.unmarshal(bytes.Clone(b), v) // the codec may retain its input, and b belongs to the log
 }
 
 // check returns why an encoded value can't be decoded.
@@ -92,7 +92,8 @@ func (c coder) check(b []byte) error {
 	return c.packed.Check(b, c.zero())
 }
 
-// decodeResult drops what a later release has added: no state depends on a result.
+// decodeResult is like decode, but drops fields that a later release has added. That is safe, because no state depends
+// on a result.
 func (c coder) decodeResult(b []byte, v any) error {
 	if c.own == nil {
 		return c.packed.DecodeKnown(b, v)
@@ -100,7 +101,7 @@ func (c coder) decodeResult(b []byte, v any) error {
 	return c.decode(b, v)
 }
 
-// decodeAny returns the value, or else the bytes.
+// decodeAny returns the decoded value, or b itself if decoding fails.
 func (c coder) decodeAny(b []byte) any {
 	v := reflect.New(c.goType)
 	if c.decode(b, v.Interface()) != nil {

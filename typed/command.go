@@ -22,8 +22,8 @@ type CommandOf[A, R any] struct {
 	method *method
 }
 
-// Command registers a method that changes the state. The log knows it by the name, so that must
-// never change. Use struct{} for an argument or a result that it does not need.
+// Command registers a method that changes the state. The log identifies the command by its name, so the name must never
+// change. Use struct{} for an argument or a result that it does not need.
 //
 // Every member calls f, one command at a time, and again when it replays its log. So f must depend
 // only on the state, the entry and the argument: use the entry's Time, which is in UTC, instead of

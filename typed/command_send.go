@@ -28,7 +28,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// The leader's process may run a release that can't decode the flag. If it can, its trial sets the flag again.
+		// Clear the flag, because the leader's process may run a release that can't decode it. If it can, its trial
+		// sets the flag again.
 		cmd[flagsOffset] &^= flagAtomic
 		err = m.checkRouter(r)
 	}
@@ -80,7 +81,7 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 	if !unanswered(err) {
 		return err
 	}
-	// A retry that came after the key has expired would be applied again.
+	// Stop retrying well before the key expires, because a later retry would be applied again.
 	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.keepFor()/2))
 	defer cancel()
 	earlier := raft.OutcomeOf(err)
@@ -97,7 +98,7 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
 			earlier = last
 		}
-		// A member that is busy may soon have room. A full table of keys is an answer.
+		// Retry after ErrBusy from a member, which may soon have capacity, but not if the table of keys is full.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
 			return withOutcome(err, earlier, nil)
 		}
@@ -119,7 +120,8 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome returns the error of the last attempt with the outcome of all, and why they ended.
+// withOutcome returns the last attempt's error, with the combined outcome of all attempts. It adds the context's error
+// ended, unless that is nil.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {
@@ -134,7 +136,7 @@ func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	return &all
 }
 
-// machineOf returns the state machine of a member, if that is one of the method's application.
+// machineOf returns the state machine of n, or an error unless it belongs to the method's application.
 func (m *method) machineOf(n *node.Node) (local, error) {
 	if n == nil {
 		return nil, fmt.Errorf("%w: the member is nil", raft.ErrStopped)

@@ -11,15 +11,15 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Under package service the members compare their states without being asked. Each sets a timer at
-// the first change after a comparison, and all stop theirs when the next one begins. So a group
-// that nobody changes stays asleep, and elections postpone nothing.
+// Under package service the members compare their states automatically. Each member sets a timer at the first change
+// after a comparison, and all cancel their timers when the next comparison begins. So an idle group stays quiescent,
+// and elections don't postpone a comparison.
 
-// maxComparedPause is the longest pause of a state that is compared unasked: all members pause at
-// the same entry, so a comparison holds up the whole group.
+// maxComparedPause is the longest that a digest may block commands if states are to be compared automatically. All
+// members pause at the same entry, so a comparison blocks the whole group.
 const maxComparedPause = 50 * time.Millisecond
 
-// Why a state is not compared.
+// These are the logged reasons for not comparing states.
 const (
 	noDigest   = "the state saves itself, and has no method Digest"
 	unmeasured = "its pause has not been measured since it was restored; the next snapshot does that"
@@ -29,20 +29,20 @@ const (
 	unanswerable = "the last attempt has failed"
 )
 
-// comparer is the schedule of one member.
+// comparer schedules the automatic comparisons on one member.
 type comparer struct {
-	about time.Duration // from a change to the comparison; 0: there is none
+	about time.Duration // average delay from a change to the comparison; 0 disables comparisons
 
 	mu      sync.Mutex
-	wait    time.Duration // about, give or take a half
-	begin   func()        // is called by the timer; nil: the member does not run
-	changed bool          // the state has, since the last comparison began
+	wait    time.Duration // this member's delay, between 0.5 and 1.5 times about
+	begin   func()        // called by the timer; nil while the member does not run
+	changed bool          // the state has changed since the last comparison began
 	timer   *time.Timer
-	said    string // why the state was last not compared
+	said    string // why the last comparison was skipped
 
-	pause     time.Duration // of the last snapshot or digest
-	ownDigest time.Duration // the pause of the state's own method, of which a snapshot says nothing
-	restored  bool          // pause is only an upper bound: the time of a restore
+	pause     time.Duration // how long the last snapshot or digest blocked commands
+	ownDigest time.Duration // how long the state's own Digest blocked them, which may differ
+	restored  bool          // pause is only an upper bound, taken from a restore
 }
 
 // CompareAfterChanges is for package service, which finds it by its name, and calls it before the
@@ -81,7 +81,7 @@ func (c *comparer) update(change func()) {
 // setChanged is called with true after a change of the state, and with false at a comparison.
 func (c *comparer) setChanged(changed bool) { c.update(func() { c.changed = changed }) }
 
-// notePause follows a snapshot or a digest that has begun to hold up commands at that time.
+// notePause records how long a snapshot or a digest has blocked commands since begun.
 func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	c.update(func() {
 		if ownDigest {
@@ -92,12 +92,12 @@ func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	})
 }
 
-// noteRestore follows a restore that has begun at that time.
+// noteRestore records a restore that started at begun, and uses its duration as an estimate of the pause.
 func (c *comparer) noteRestore(begun time.Time) {
 	c.update(func() { c.changed, c.pause, c.restored = true, time.Since(begun), true })
 }
 
-// compare has the states compared, or logs why not, and then tries again later.
+// compare runs a comparison of the members' states. If it can't, it logs why, and schedules another attempt.
 func (m *machine) compare() {
 	c, n := &m.comparer, m.member.Node()
 	c.setChanged(false)
@@ -139,16 +139,16 @@ func (m *machine) compare() {
 	}
 }
 
-// hasUnstableEncoding reports whether the user's functions write the state now in one way and now
-// in another, as encoding/gob does a map. Such a program works until its states are compared.
+// hasUnstableEncoding reports whether the user's codec or methods encode the same state in different ways, as
+// encoding/gob does with a map. Such a program works until its states are compared.
 func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
 	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
 		return false
 	}
-	defer func() { _ = recover() }() // a digest would meet that panic, too, and report it
+	defer func() { _ = recover() }() // a digest would hit the same panic, and report it
 	copied, err := m.decodedCopy(ctx)
-	// A small Go map comes in the same order in seven of eight loops.
+	// Use many rounds, because a small Go map iterates in the same order seven times out of eight.
 	const rounds, maxBytes = 100, 16 << 20
 	var first [sha256.Size]byte
 	var b bytes.Buffer

@@ -9,8 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// The library has two commands of its own, which every application accepts without registering them. They are in each
-// schema, so the gate keeps them from the members of release 7, and a schema tells whether its program is of a later one.
+// The library has two control commands, which every application accepts without registering them. They are listed in
+// each schema. So the leader rejects them while a member runs release 7, and a schema shows whether its program has a
+// later release.
 const (
 	releaseName = bridge.ReleaseName // has no argument, see [Release]
 	trimName    = "\xc1trim"         // its argument is the path of a Log without a Feed, see [unfedLog]
@@ -21,8 +22,8 @@ func isControl(name []byte) bool { return string(name) == releaseName || string(
 // controlTypes are the entries of these commands in a schema.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
-// knowsControl reports whether the program knows these commands, and all that came with them: held groups, and
-// [Event].History. A schema that can't be decoded is of a later release.
+// knowsControl reports whether the schema's program knows the control commands, and the features added with them: held
+// groups, and [Event].History. A nil schema could not be decoded, and so is of a later release.
 func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
 
 // applyOwn applies a command that does not reach the application, and reports whether c is one.
@@ -38,16 +39,16 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl returns why one of the library's commands must not enter the log. The schemas alone don't settle that,
-// because a member of release 6 has none.
+// admitControl returns why a control command must not enter the log. The schemas alone can't decide that, because a
+// member of release 6 has none.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
-		return nil // such a member has refused the held state, and has stopped
+		return nil // any older member has already rejected the held state, and stopped
 	}
 	return m.conf.Load().checkUpgraded()
 }
 
-// configurationView is what the work beside the applier needs to know of the applied configuration.
+// configurationView holds the parts of the applied configuration that goroutines other than the applier need.
 type configurationView struct {
 	life     uint64
 	recovery raft.LogID

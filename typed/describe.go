@@ -10,7 +10,7 @@ func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
 // TypedState returns the *S.
 func (m *machine) TypedState() any { return m.state }
 
-// TypedAlarms returns the commands of the alarms, which a simulation has to give itself.
+// TypedAlarms returns the commands of the alarms, which a simulation has to propose itself.
 func (m *machine) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))
@@ -18,8 +18,7 @@ func (m *machine) TypedAlarms() (commands [][]byte) {
 	return commands
 }
 
-// TypedCommand returns what a command says. The name is empty if it is unknown, and the key nil if
-// there is none.
+// TypedCommand decodes a command. The name is empty if the command is unknown, and the key is nil if there is none.
 func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
@@ -41,7 +40,7 @@ func (m *machine) TypedWithoutKey(cmd []byte) []byte {
 	return c.append(nil)
 }
 
-// TypedResult returns the result or the error for what Apply has returned.
+// TypedResult decodes a value that Apply has returned for cmd into a result or an error.
 func (m *machine) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)
 	reply, _ := value.([]byte)
@@ -51,10 +50,10 @@ func (m *machine) TypedResult(cmd []byte, value any) any {
 	return command.anyReply(applying, reply)
 }
 
-// TypedOnQuery has f called for each query. No member may have the machine yet.
+// TypedOnQuery registers f to be called for each query. Call it before a member uses the machine.
 func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
-// TypedQueryArgument decodes what that function has got.
+// TypedQueryArgument decodes an argument that was passed to the function of TypedOnQuery.
 func (m *machine) TypedQueryArgument(name string, arg []byte) any {
 	return m.app.queries[name].args.decodeAny(arg)
 }

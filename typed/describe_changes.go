@@ -28,10 +28,10 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 	}
 }
 
-// TypedStoredCopy is [pack.StoredCopy] for a value that the function of TypedWatchMaps has got.
+// TypedStoredCopy is [pack.StoredCopy] for a value that was passed to the function of TypedWatchMaps.
 func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
 
-// TypedRefused reports whether Apply has returned the value because the command has returned an error.
+// TypedRefused reports whether value, a result of Apply, means that the command's method returned an error.
 func (m *machine) TypedRefused(value any) bool {
 	reply, _ := value.([]byte)
 	return len(reply) > 0 && reply[0] == replyRefusal

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// TypedSchema is for rafttest.Schema. It returns all that another release can notice of the
-// application, as a value for each path: "state.Jobs.ID" is "uint64". A value that
-// ends with "!" is that of a field which an argument has even if it is zero.
+// TypedSchema is for rafttest.Schema. It describes everything about the application that affects compatibility between
+// releases, as a value for each path: "state.Jobs.ID" is "uint64". A trailing "!" marks a field that is encoded in an
+// argument even when it is zero.
 func (m *machine) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
@@ -20,7 +20,7 @@ func (m *machine) TypedSchema() map[string]string {
 	if l.values["snapshots"] = "typed"; app.state.savesItself {
 		l.values["snapshots"] = "own"
 	}
-	if app.atomic { // the files of other applications stay as they are
+	if app.atomic { // omitted otherwise, so that existing schema files stay valid
 		l.values["atomic"] = "yes"
 	}
 	l.addType("state", app.state.goType)
@@ -43,7 +43,7 @@ func (m *machine) TypedSchema() map[string]string {
 	return l.values
 }
 
-// codecText tells codecs apart by what they make of a sample.
+// codecText identifies a codec by its encoding of a sample.
 func codecText(own *ownCodec) (text string) {
 	if own == nil {
 		return "MessagePack"
@@ -56,13 +56,13 @@ func codecText(own *ownCodec) (text string) {
 	return text
 }
 
-// listing is a schema in the making.
+// listing builds the result of TypedSchema.
 type listing struct {
 	values   map[string]string
 	ownCodec bool
 }
 
-// addType leaves out a type that can't be stored. Only a state that saves itself has one.
+// addType describes t under path. It skips a type that can't be stored, which only a state that saves itself may have.
 func (l listing) addType(path string, t reflect.Type) {
 	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec, Tables: true}); err == nil {
 		l.values[path] = l.typeText(path, compiled.Shape(t))

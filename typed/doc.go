@@ -32,7 +32,7 @@
 // and [Query] panic for a type that would not survive, such as one with an unexported field or an
 // interface, and say what to do.
 //
-// Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't hold up
+// Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't block
 // commands.
 //
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is

@@ -13,31 +13,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Alarms and deliveries are duties: work that the state asks of whoever leads. What is left to do
-// is all in the state, so a new leader just looks at that. A duty has a goroutine only while there
-// is work, and sends nothing until then, so its group can sleep.
+// Alarms and deliveries are duties: work that the leader does for the state. The remaining work is recorded in the
+// state, so a new leader needs no handover. A duty has a goroutine only while there is work, and sends nothing
+// otherwise, so its group can quiesce.
 
 // duty is one alarm or delivery of an application.
 type duty struct {
-	name    string // for people, such as `the alarm "expire"`
-	warning string // the kind of the warning that it is behind
-	// begin returns the steps of one term.
+	name    string // for messages, such as `the alarm "expire"`
+	warning string // the kind of warning to raise when the duty is behind
+	// begin returns the step function for one term of leadership.
 	begin func(a *actor, w *worker) step
 }
 
-// step does what is due, if anything. It returns for how long nothing else is, unless the state
-// changes. After an error it is called again, later and later.
+// step does the work that is due, if any. It returns the time until more is due, unless the state changes. After an
+// error it is retried with backoff.
 type step func(ctx context.Context) (idle time.Duration, err error)
 
 const (
 	// untilChange is the idle time of a duty that has nothing planned.
 	untilChange = time.Duration(1<<63 - 1)
-	// settle is the least time between two looks at a state that asks for nothing. So a busy group
-	// pays for a hundred looks a second, and not for one with each batch.
+	// settle is the minimum time between two checks that find no work. So a busy group pays for a hundred checks a
+	// second, and not for one with each batch.
 	settle = 10 * time.Millisecond
 	// The pause after an error doubles from firstBackoff to maxBackoff.
 	firstBackoff, maxBackoff = 50 * time.Millisecond, 15 * time.Second
-	// tolerated is how far a duty may be behind before the verdict says so.
+	// tolerated is how far a duty may be behind before node.Node.Health warns.
 	tolerated = time.Minute
 )
 
@@ -49,19 +49,19 @@ type worker struct {
 	name    string
 	warning string
 	step    step
-	rest    time.Duration // after a step that has found nothing to do; only the steps change it
+	rest    time.Duration // minimum pause after a step that found no work; only steps change it
 
 	mu       sync.Mutex
 	running  bool
-	changed  bool        // the state has, since the last step began
-	timer    *time.Timer // wakes the worker; nil: never needed
-	backlog  string      // what the work lacks
-	since    time.Time   // from when that is so; zero: it lacks nothing
+	changed  bool        // the state has changed since the last step began
+	timer    *time.Timer // wakes the worker; nil until it is first needed
+	backlog  string      // describes the overdue work
+	since    time.Time   // when the duty fell behind; zero if it isn't
 	lastErr  error
 	loggedAt time.Time
 }
 
-// wake makes the worker look at the state.
+// wake makes the worker check the state, and starts its goroutine if necessary.
 func (w *worker) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -93,7 +93,7 @@ func (w *worker) run() {
 	}
 }
 
-// guard turns a panic of the user's function into an error: one group must not end the process.
+// guard turns a panic of the user's function into an error, so that one group can't crash the process.
 func (w *worker) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -105,7 +105,8 @@ func (w *worker) guard(f func() error) (err error) {
 	return f()
 }
 
-// retire reports whether the goroutine may end, because the state is as the last step has seen it.
+// retire reports whether the goroutine may exit, because the state has not changed since the last step. If so, it sets
+// the timer for the next step.
 func (w *worker) retire(idle time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -121,7 +122,7 @@ func (w *worker) retire(idle time.Duration) bool {
 	return true
 }
 
-// stop follows the end of the worker's context.
+// stop stops the timer. It is called when the worker's context ends.
 func (w *worker) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,21 +131,21 @@ func (w *worker) stop() {
 	}
 }
 
-// behind says what the work lacks, and for how long it has.
+// behind records how long the duty has been behind, and a description of the overdue work.
 func (w *worker) behind(by time.Duration, backlog string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.backlog, w.since = backlog, time.Now().Add(-by)
 }
 
-// caughtUp says that the work lacks nothing.
+// caughtUp records that the duty has no overdue work.
 func (w *worker) caughtUp() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.backlog, w.since = "", time.Time{}
 }
 
-// note keeps the result of a step, and logs a failure now and then.
+// note stores the result of a step, and logs failures at a limited rate.
 func (w *worker) note(err error) {
 	w.mu.Lock()
 	if w.lastErr = err; err != nil && w.since.IsZero() {
@@ -160,16 +161,16 @@ func (w *worker) note(err error) {
 	}
 }
 
-// trouble returns the text of a warning, or nothing.
+// trouble returns the text of a warning if the duty is behind, and otherwise "".
 func (w *worker) trouble() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	final := errors.Is(w.lastErr, bridge.ErrFinal) // waiting can't mend a panic, so the verdict shows it at once
+	final := errors.Is(w.lastErr, bridge.ErrFinal) // waiting can't fix a panic, so warn at once
 	if w.since.IsZero() || time.Since(w.since) < tolerated && !final {
 		return ""
 	}
 	backlog := w.backlog
-	if errors.Is(w.lastErr, raft.ErrVersion) { // the advice of the duty is for a command that runs
+	if errors.Is(w.lastErr, raft.ErrVersion) { // the duty's own advice assumes that its command runs
 		backlog = "the group does not take its command yet; finish the upgrade"
 	} else if final {
 		backlog = "its command is refused; correct the program, and give the corrected alarm the next typed.Since, so " +
@@ -182,7 +183,7 @@ func (w *worker) trouble() string {
 	return text
 }
 
-// apply appends a command that nobody has asked for, and waits until it is applied.
+// apply proposes a duty's command in the worker's term, and waits until it is applied.
 func apply[A any](ctx context.Context, w *worker, c *CommandOf[A, struct{}], arg A) error {
 	done, err := w.member.Pace(ctx)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errEnded is all that the machine answers after [bridge.End]. It takes no more snapshots either,
-// so that entry stays in the log, and every replica gets it.
+// errEnded is the answer to every call after [bridge.End]. The machine takes no more snapshots either, so that entry
+// stays in the log, and every replica gets it.
 var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
-// ends notes the last entry of the group, and reports whether e is that entry or follows it.
+// ends reports whether e is [bridge.End] or follows it, and records the end of the group.
 func (m *machine) ends(e *raft.Entry) bool {
 	if string(e.Data) == bridge.End {
 		m.ended.Store(true)
@@ -25,7 +25,7 @@ func (m *machine) Ended() bool { return m.ended.Load() }
 // AwaitBackup implements bridge.Staged.
 func (m *machine) AwaitBackup() {
 	m.staged.Store(true)
-	m.suspendBackground() // the backup may be held
+	m.suspendBackground() // the backup may put the group on hold
 }
 
 // AwaitsBackup implements bridge.Staged.

@@ -17,14 +17,14 @@ const (
 	flagsOffset   = len(commandMagic) + 1 // where a command has its flags
 
 	flagOwnCodec    = 1 << 0
-	flagKey         = 1 << 1             // of a command
-	flagAtomic      = 1 << 2             // of a command
-	flagExpiry      = 1 << 3             // of a command with an [ExpiringKey], and of a snapshot of a group that has had one
-	flagRefused     = 1 << 4             // of a command
-	flagOwnSnapshot = 1 << 1             // of a snapshot
-	flagStaged      = 1 << 2             // of a snapshot, see bridge.Staged
-	flagHeld        = format.TypedHeld   // of a snapshot
-	flagInFile      = format.TypedInFile // of a snapshot
+	flagKey         = 1 << 1             // commands only
+	flagAtomic      = 1 << 2             // commands only
+	flagExpiry      = 1 << 3             // a command has an [ExpiringKey], or a snapshot's group has had one
+	flagRefused     = 1 << 4             // commands only
+	flagOwnSnapshot = 1 << 1             // snapshots only
+	flagStaged      = 1 << 2             // snapshots only; see bridge.Staged
+	flagHeld        = format.TypedHeld   // snapshots only
+	flagInFile      = format.TypedInFile // snapshots only
 )
 
 // envelope is a command as it is in the log.
@@ -34,8 +34,8 @@ type envelope struct {
 	since    uint64
 	name     []byte
 	keyed    bool
-	key      hash   // if keyed
-	limits   limits // likewise
+	key      hash   // valid if keyed
+	limits   limits // valid if keyed
 	arg      []byte
 
 	// refusal is the reply of a command whose method has failed on trial, and is nil for any other command.
@@ -56,7 +56,7 @@ func hashOf(b []byte) hash {
 	return hash(sum[:len(hash{})])
 }
 
-// fingerprint tells a retry from another command with the same key.
+// fingerprint hashes the name and the argument, to distinguish a retry from another command with the same key.
 func (c *envelope) fingerprint() hash {
 	var room [256]byte
 	return hashOf(append(appendBytes(room[:0], c.name), c.arg...))
@@ -74,7 +74,7 @@ func (c *envelope) append(b []byte) []byte {
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
 		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
 	b = binary.AppendUvarint(b, c.since)
-	if c.expiryOmitted { // older members refuse unknown flags, but read a varint with a needless zero like any other
+	if c.expiryOmitted { // encode the mark as a padded varint, which older members accept, unlike a new flag
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)
 	}
@@ -147,10 +147,10 @@ func appendBytes[T string | []byte](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// fields reads numbers and strings. After the end of its bytes all are zero.
+// fields decodes numbers and strings in sequence. Reading past the end returns zero values.
 type fields struct {
 	rest  []byte
-	short bool // the end was passed
+	short bool // a read went past the end
 }
 
 func (r *fields) number() uint64 {

@@ -58,7 +58,7 @@ func Fallback[A, R, OldA, OldR any](
 	}}
 }
 
-// fallback is what [Fallback] was given.
+// fallback holds the arguments of [Fallback] in non-generic form.
 type fallback struct {
 	argType, resultType reflect.Type
 	// send sends the old command for a call of the new one, unless the old command can't serve that call.
@@ -84,8 +84,8 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	if m.fallback == nil || !isTooEarly(err) {
 		return err
 	}
-	// A later release may be refused for another reason, such as a new field of the argument, which the fallback would
-	// drop. An empty command with the same version tells the two apart, and is not appended while the version is too low.
+	// ErrVersion may have another cause, such as a new field in the argument, which the fallback would drop. To find
+	// out, send an empty command with the same version. It is not appended while the version is too low.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
 		return m.do(ctx, to, arg, o, result) // the version may have risen just now
 	} else if !isTooEarly(probe) {

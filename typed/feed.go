@@ -24,20 +24,21 @@ var ErrCursor = errors.New("the feed can't continue from this cursor")
 type Event[T any] struct {
 	// Cursor is the place just after the event. An event that is sent again has the same cursor.
 	Cursor Cursor    `json:"cursor"`
-	Time   time.Time `json:"time"` // of the command's entry
+	Time   time.Time `json:"time"` // the time of the command's entry
 	Key    string    `json:"key"`
 	Value  T         `json:"value"`
-	// History names the course of the group when the event was sent. It is the same on all members, through elections,
-	// restarts and moves. It changes when the group may have lost or repeated a part of its past: after a restore, an
-	// import or a forced recovery, and when a name gets a new group. Events that were sent with an earlier History may
-	// then be undone, and their commands and alarms may run again, with new cursors. Compare it only for equality.
+	// History identifies the group's timeline when the event was sent. It is the same on all members, through
+	// elections, restarts and moves. It changes when the group may have lost or repeated a part of its past: after a
+	// restore, an import or a forced recovery, and when a name gets a new group. Events that were sent with an earlier
+	// History may then be undone, and their commands and alarms may run again, with new cursors. Compare it only for
+	// equality.
 	History string `json:"history,omitempty" codec:"-"`
 }
 
 // Batch is what a reader of a [Feed] gets at a time.
 type Batch[T any] struct {
 	Events []Event[T] `json:"events"`
-	// Cursor is where to continue. It also passes the events with other keys.
+	// Cursor is where to continue. It also advances past events whose keys don't match the prefix.
 	Cursor Cursor `json:"cursor"`
 }
 
@@ -47,7 +48,7 @@ type FeedOf[T any] struct {
 	poll *QueryOf[poll, polled]
 }
 
-// feed is a [FeedOf] as a machine sees it.
+// feed is the non-generic part of a [FeedOf].
 type feed struct {
 	name       string
 	eventType  reflect.Type
@@ -78,7 +79,7 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		err = errors.New("the function must return the address of a field of the state")
 	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
-	}) { // each would end the deliveries of the other
+	}) { // each feed would remove the other's deliveries
 		err = errors.New("another feed has this Log; one feed serves all readers and deliveries")
 	}
 	if err != nil {
@@ -90,12 +91,12 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		r.apply(f.log(s))
 		return struct{}{}, nil
 	}, opts...)
-	// The query only gives the poll its name and its types: see [actor.Poll].
+	// The query only provides the poll's name and types. [actor.Poll] answers it.
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
-	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil) // the type is our own
-	_ = app.add(func() {                                        // Query has checked that it is not too late
+	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil) // can't fail for our own type
+	_ = app.add(func() {                                        // can't fail: Query has checked that the app is not sealed
 		query.method.feed = len(app.feeds) + 1
 		app.feeds = append(app.feeds, f)
 	})
@@ -199,10 +200,10 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T],
 // receiver learns of the restore from [Event].History. For an effect that must happen once, such as a payment, put an
 // id from the state into the event, and let the receiver skip the ids that it has seen.
 //
-// No event is dropped before it is delivered, and deleting a group waits for its events. When one has waited for a
-// minute, the verdict warns. When eight times the limit of the [Log] is waiting, the group refuses the commands that
-// append to it with [raft.ErrBusy], until send succeeds or [Log.SetLimit] makes room. To give events up instead, let
-// send return nil for those that are too old.
+// No event is dropped before it is delivered, and deleting a group waits for its events. When an event has waited for a
+// minute, node.Node.Health warns. When eight times the limit of the [Log] is waiting, the group refuses the commands
+// that append to it with [raft.ErrBusy], until send succeeds or [Log.SetLimit] makes room. To give events up instead,
+// let send return nil for those that are too old.
 //
 // Deliver panics if the name is taken, or if a member has started. In a test, use [FeedOf.WithDelivery].
 func (f *FeedOf[T]) Deliver(

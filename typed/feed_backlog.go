@@ -31,7 +31,7 @@ type backlog struct {
 // lackedDeliveries describes the deliveries that a state has recorded, and that this member's program does not have.
 // Either an upgrade that adds them has not reached this member, or they were removed. The member can't tell which.
 type lackedDeliveries struct {
-	// names lists those for which events wait.
+	// names lists the deliveries that have undelivered events.
 	names   []string
 	waiting uint64
 }
@@ -52,7 +52,7 @@ func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveri
 	return d
 }
 
-// noteAppends follows the command of an entry.
+// noteAppends records whether the command that was just applied has appended to a feed; see backlog.appenders.
 func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	for i, f := range a.feeds {
 		if len(f.deliveries) == 0 {
@@ -66,7 +66,8 @@ func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	}
 }
 
-// feedsChanged follows a change of the state. The caller holds that for writing.
+// feedsChanged wakes readers and updates the backlogs after a change of the state. The caller holds the machine's write
+// lock.
 func (a *actor) feedsChanged(state any) {
 	var lacked *lackedDeliveries
 	for i, f := range a.feeds {
@@ -94,7 +95,7 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs warns of releasing a held group only to get rid of its events.
+// releaseActs is the warning against releasing a held group only to get rid of its events.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
@@ -107,7 +108,7 @@ func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
 		raft.ErrBusy, events, f.name, delivery, cure)
 }
 
-// admit returns why the leader takes no such command now.
+// admit returns an error if the leader must reject the command for now.
 func (m *machine) admit(c *envelope) error {
 	if isControl(c.name) {
 		return m.admitControl(c)

@@ -21,18 +21,18 @@ func indexOfDelivery(all []destination, name string) int {
 	return slices.IndexFunc(all, func(d destination) bool { return d.name == name })
 }
 
-// sendTimeout ends a call of a sender, whose connection may hang for good.
+// sendTimeout limits one call of a sender, whose connection may hang forever.
 const sendTimeout = time.Minute
 
 // sendGrace is how long a member that stops waits for a sender that ignores its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the command by which a leader notes the progress of its deliveries, and drops old
-// events. It names all of them, so none can miss an event for not having begun yet. And there is
-// none before the first event, so an unused feed can stop no member of an earlier release.
+// receipt is the command with which a leader records the progress of its deliveries, and drops old events. It lists all
+// deliveries, so that no event is dropped before a new delivery has begun. No receipt is sent before the first event,
+// so an unused feed can't stop a member of an earlier release.
 type receipt struct {
-	Deliveries map[string]Cursor // up to where each has sent; empty: no news
-	Ended      []string          // those that the program no longer has
+	Deliveries map[string]Cursor // how far each delivery has sent; empty if unchanged
+	Ended      []string          // deliveries that the program no longer has
 }
 
 func (f *feed) newReceipt() receipt {
@@ -67,7 +67,7 @@ func (f *feed) addDelivery(d destination) error {
 	return err
 }
 
-// setDelivery adds or replaces a delivery of this machine alone. No member may have the machine yet.
+// setDelivery adds or replaces a delivery of this machine alone. Call it before a member uses the machine.
 func (a *actor) setDelivery(feed int, d destination) {
 	f := *a.feeds[feed]
 	f.deliveries = slices.Clone(f.deliveries)
@@ -80,7 +80,7 @@ func (a *actor) setDelivery(feed int, d destination) {
 	a.feeds[feed] = &f
 }
 
-// duties returns the cleaning of the feed, and its deliveries.
+// duties returns the duty that trims the feed's log, and one duty for each delivery.
 func (f *feed) duties() []duty {
 	all := []duty{f.cleaning()}
 	for _, to := range f.deliveries {
@@ -94,16 +94,16 @@ func (f *feed) duties() []duty {
 	return all
 }
 
-// delivery is a [FeedOf.Deliver] on a leader.
+// delivery runs a [FeedOf.Deliver] on a leader.
 type delivery struct {
 	actor  *actor
 	worker *worker
 	feed   *feed
 	destination
 
-	current bool     // the state has the receipts of earlier leaders
-	most    int      // events in a call of send
-	owed    *receipt // for what was sent; nil: all is noted
+	current bool     // the state includes the receipts of earlier leaders
+	most    int      // maximum number of events in one call of send
+	owed    *receipt // the receipt for sent events that is not applied yet, or nil
 }
 
 func (d *delivery) step(ctx context.Context) (time.Duration, error) {
@@ -139,8 +139,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		d.current = err == nil
 		return 0, err
 	}
-	// A sender that handles one event at a time, and fails now and then, must still get through. So
-	// a failure, which may be a panic, halves the batch.
+	// Halve the batch in advance, in case send fails or panics. So a sender that handles one event at a time, and fails
+	// now and then, still makes progress.
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
 	if err := d.call(ctx, history, events); err != nil {
@@ -151,8 +151,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	return 0, nil
 }
 
-// call calls the sender. One that hangs is left behind only when the term has ended, so a leader
-// has one call at a time.
+// call calls the sender. A call that hangs is abandoned only after the term has ended, so a leader has one call at a
+// time.
 func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
@@ -191,7 +191,7 @@ func (d *delivery) report(l *eventLog, p progress) {
 		oldest.Format(time.RFC3339), 100*share))
 }
 
-// cleaning returns the duty that sends the receipts which no delivery owes.
+// cleaning returns the duty that proposes a receipt whenever [eventLog.needsCleaning] says so.
 func (f *feed) cleaning() duty {
 	begin := func(a *actor, w *worker) step {
 		return func(ctx context.Context) (time.Duration, error) {
@@ -217,9 +217,9 @@ func (f *feed) cleaning() duty {
 	return duty{fmt.Sprintf("the cleaning of the feed %q", f.name), warnDelivery, begin}
 }
 
-// needsCleaning reports whether a log has enough events to drop, or does not have the program's
-// deliveries. The next leader's program may have others. So a new one is noted with the first
-// event, and one that this program lacks is ended only when its room is used up.
+// needsCleaning reports whether a log has enough events to drop, or its recorded deliveries differ from the program's.
+// The next leader's program may have other deliveries. So a new delivery is recorded with the first event, and one that
+// this program lacks is ended only when its backlog is full.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

@@ -19,7 +19,7 @@ import (
 type poll struct {
 	Prefix string
 	After  Cursor
-	Wait   bool // for an event, or until the replica has checked that it would have got one
+	Wait   bool // block until there is an event, or the replica has confirmed that it is up to date
 }
 
 // polled is the result with which the query of a poll is registered. Its type is a part of users' files of
@@ -65,7 +65,7 @@ func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], p
 	return batch, p
 }
 
-// newAnswer returns the answer with a batch, or with as much of it as fits.
+// newAnswer returns an answer with as many of the events as fit into maxAnswerBytes.
 func newAnswer(events []Event[[]byte], end position, history string) pollAnswer {
 	bytes := 0
 	for i := range events {
@@ -101,7 +101,7 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		return pollAnswer{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
 	}
 	readers := &a.readers[feed]
-	for current := false; ; { // current: the member has caught up since it was asked
+	for current := false; ; { // current is true once the member has caught up during this poll
 		var events []Event[[]byte]
 		var history string
 		var gap error
@@ -123,7 +123,7 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			return pollAnswer{}, err
 		case gap != nil && current:
 			return pollAnswer{}, gap
-		case gap != nil || !valid: // this member may be behind the one that has made the cursor
+		case gap != nil || !valid: // this member may lag behind the one that issued the cursor
 			err, current = a.catchUp(ctx), true
 		case waiting == nil:
 			return newAnswer(events, at, history), nil
@@ -139,7 +139,7 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 	}
 }
 
-// gapAfter returns an error that wraps [ErrCursor], unless the log has a position.
+// gapAfter returns an error that wraps [ErrCursor] if the log can't continue from p without a gap.
 func (l *eventLog) gapAfter(p position) error {
 	switch {
 	case l.has(p):
@@ -152,7 +152,7 @@ func (l *eventLog) gapAfter(p position) error {
 		"read the state again, and follow from there", ErrCursor)
 }
 
-// viewFor is [actor.view] for a caller, who learns if the member or the context has ended.
+// viewFor is like [actor.view], but fails if the member has stopped or ctx has ended.
 func (a *actor) viewFor(ctx context.Context, f func(state any)) error {
 	_, err := node.Query(ctx, a.member.Node(), func() (struct{}, error) {
 		return struct{}{}, a.view(f)
@@ -160,8 +160,8 @@ func (a *actor) viewFor(ctx context.Context, f func(state any)) error {
 	return err
 }
 
-// await returns the position up to which nothing concerns a reader, and whether something after
-// that may.
+// await blocks until an event may match a reader's prefix, or for a limited time. It returns the position up to which
+// no event matches, and whether the reader was woken.
 func (a *actor) await(ctx context.Context, r *readers, w *waiting) (position, bool) {
 	select {
 	case <-w.woken:
@@ -172,24 +172,24 @@ func (a *actor) await(ctx context.Context, r *readers, w *waiting) (position, bo
 	return r.remove(w)
 }
 
-// readers are those who wait for events of one feed on one member. A command looks its keys up
-// among their prefixes, so readers of other keys cost it the same however many they are.
+// readers holds the polls that wait for events of one feed on one member. A command looks up its keys among their
+// prefixes, so its cost does not grow with the number of readers of other keys.
 type readers struct {
 	mu       sync.Mutex
 	byPrefix map[string]*waiting
 	lengths  map[int]int // how many prefixes have each length
-	at       position    // up to here the log has nothing for any of them
+	at       position    // no event up to here matches a waiting reader
 }
 
-// waiting are the readers of one prefix.
+// waiting represents all readers that wait for one prefix.
 type waiting struct {
 	prefix string
 	count  int
 	woken  chan struct{}
-	at     position // once woken is closed: up to here the log has nothing for them
+	at     position // no event up to here matches; valid once woken is closed
 }
 
-// add adds a reader that has reached the end of the log. The caller holds the state.
+// add adds a reader that has reached the end of the log. The caller holds the machine's lock.
 func (r *readers) add(prefix string, end position) *waiting {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -229,15 +229,14 @@ func (r *readers) wake(w *waiting) {
 	close(w.woken)
 }
 
-// notify wakes the readers whom a change of the log concerns. The caller holds the state for
-// writing.
+// notify wakes the readers whose prefix matches a new event. The caller holds the machine's write lock.
 func (r *readers) notify(l *eventLog) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.byPrefix) == 0 {
 		return
 	}
-	if !l.has(r.at) { // they will find out why
+	if !l.has(r.at) { // events were dropped or replaced, so all readers must check their cursors
 		for _, w := range r.byPrefix {
 			r.wake(w)
 		}

@@ -13,20 +13,23 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Members tell each other what their programs can decode, so that no command enters the log that
-// would stop one of them. The core carries these schemas, and this file makes and reads them.
+// Members exchange schemas that describe what their programs can decode. The leader checks each command against them
+// (the gate), so that no command enters the log that would stop a member. The core replicates the schemas, and this
+// file builds and interprets them.
 
-// maxSchemaBytes is what the core has room for. That is enough for about a thousand fields.
+// maxSchemaBytes is the core's limit on a schema. That is enough for about a thousand fields.
 const maxSchemaBytes = 6000
 
 // schema is a [raft.Schema].
 type schema struct {
-	data    string
-	flags   byte          // those of its snapshots
-	outline *pack.Outline // the argument of each command, the state under an empty name, and see eventsName
+	data  string
+	flags byte // the flags of the program's snapshots
+	// outline has the argument type of each command under its name, the state's type under "", and each feed's event
+	// type under eventsName.
+	outline *pack.Outline
 }
 
-// schemas are those that an application knows.
+// schemas holds an application's own schema, and caches the decoded schemas of other programs.
 type schemas struct {
 	own *schema // set when the application is sealed
 
@@ -34,8 +37,8 @@ type schemas struct {
 	others map[string]*schema // nil for one that can't be decoded
 }
 
-// newSchema returns the schema of an application. If that would be too large, it says nothing about
-// events, then nothing about the state, and then nothing about arguments.
+// newSchema returns the schema of an application. While that is too large, it omits types: first of the events, then of
+// the state, and then of the arguments.
 func (r *registry) newSchema() *schema {
 	var types []pack.Named
 	for _, f := range slices.SortedFunc(slices.Values(r.feeds), func(a, b *feed) int { return cmp.Compare(a.name, b.name) }) {
@@ -68,7 +71,7 @@ func (r *registry) newSchema() *schema {
 	return s
 }
 
-// find returns the schema with that data, or nil if a later release has written it.
+// find returns the decoded schema for data, or nil if a later release has written it.
 func (all *schemas) find(data string) *schema {
 	if data == all.own.data {
 		return all.own
@@ -92,7 +95,7 @@ func (all *schemas) find(data string) *schema {
 	return s
 }
 
-// Gate is called by the member that gets this machine, see [bridge.GateOf].
+// Gate returns the machine's schema, and the check that the leader runs on each command. See [bridge.GateOf].
 func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 	m.id = id
 	all := &m.app.schemas
@@ -113,12 +116,12 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			return errNoExpiry // the member was rolled back, and has only just said so
+			return errNoExpiry // the member was rolled back, and has only just reported its schema
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}
-		if s == nil || c.since > uint64(version) { // every release answers the latter with replyEarly
+		if s == nil || c.since > uint64(version) { // every release answers a command of a later version with replyEarly
 			return nil
 		}
 		if err = m.app.checkCommand(s, &c); err != nil && s == all.own {
@@ -134,7 +137,7 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 		return fmt.Errorf("there is no command %.255q", c.name)
 	}
 	if isControl(c.name) {
-		return nil // it has no codec
+		return nil // control commands don't use the codec
 	}
 	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
 		return errOtherCodec
@@ -142,7 +145,7 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:
 		err = s.outline.Check(c.name, c.arg)
-	case own == nil || r.codec == nil: // this member's own schema has refused it
+	case own == nil || r.codec == nil: // the check against this member's own schema rejects the command
 	case s == r.schemas.own:
 		err = own.args.checkForeign(nil, c.name, c.arg)
 	default:

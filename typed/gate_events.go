@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// To the outline of the state a Log is only bytes. So a schema also has the type of each feed's events, and the events
-// get the same checks as the rest of the state.
+// The state's outline describes a Log only as bytes. So a schema also has the type of each feed's events, and the
+// events get the same checks as the rest of the state.
 
 // eventsName returns the name under which a schema has the type of a feed's events.
 func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
@@ -27,7 +27,8 @@ func (r *registry) eventsOf(state any) (all []feedEvents) {
 	return all
 }
 
-// checkEvents returns why a program with this schema could not read all events. A schema of release 7 does not say.
+// checkEvents returns why a program with this schema could not read all events. A schema of release 7 has no event
+// types, and passes.
 func (s *schema) checkEvents(all []feedEvents) error {
 	for i := range all {
 		if name := eventsName(all[i].feed); s.outline.Has(name) {
@@ -39,7 +40,7 @@ func (s *schema) checkEvents(all []feedEvents) error {
 	return nil
 }
 
-// checkKeeps returns an error if this schema's program has no place for something that an earlier one may have stored.
+// checkKeeps returns an error if this schema's program would lose data that the earlier program may have stored.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")

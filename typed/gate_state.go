@@ -12,15 +12,14 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// A canary whose state has other types applies the same commands as the other members, but its
-// state may lack something, or have what they can't read. So that state must stay in its memory. A
-// rollback then restores the last snapshot of the earlier program, and replays the log.
+// A canary whose state has other types applies the same commands as the other members, but its state may lack a field,
+// or have one that they can't read. So it must not save that state in a snapshot. A rollback then restores the last
+// snapshot of the earlier program, and replays the log.
 
-// otherPrograms are the members of a group whose schemas differ from this member's. The value is
-// never changed.
+// otherPrograms lists the members of a group whose schemas differ from this member's. It is immutable.
 type otherPrograms struct {
 	list   []otherProgram
-	voters int // of the whole group
+	voters int // number of voters in the whole group
 	own    *schema
 }
 
@@ -31,7 +30,7 @@ type otherProgram struct {
 	earlier bool // it was in the group before this member's program
 }
 
-// otherPrograms returns those in a configuration. There are none for a machine without a member.
+// otherPrograms returns the other programs in a configuration. There are none for a machine without a member.
 func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
 	if self == "" {
 		return otherPrograms{}
@@ -55,9 +54,9 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 	return others
 }
 
-// checkSaved returns why a state may be neither saved nor compared: half of the voters run earlier
-// programs that could not go on with it. Fewer don't count, or a member that is gone would keep the
-// others from compacting their logs. Nor do later programs, so a canary holds nobody back.
+// checkSaved returns an error if a state must not be saved or compared, because at least half of the voters run earlier
+// programs that are incompatible with it. Fewer voters don't count, or a lost member would keep the others from
+// compacting their logs. Nor do later programs, so a canary blocks nobody.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0

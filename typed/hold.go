@@ -9,8 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Whether a group is held is a part of its replicated state. A flag in the head of a snapshot sets it, so it arrives
-// together with a backup, and every later snapshot passes it on. One command clears it.
+// A held group runs no alarms, deliveries or background work. The hold is part of the replicated state. A flag in a
+// snapshot's header sets it, so it arrives together with a backup, and every later snapshot keeps it. The release
+// command clears it.
 
 // Release lets a held group act: its alarms ring, its events are delivered, and its background work starts. All that
 // has become due since the backup happens at once.
@@ -35,8 +36,8 @@ func (m *machine) setHeld(held bool) {
 	}
 }
 
-// skipHeldAlarm answers the command of an alarm in a held group. The leader appends none there. But one that it has
-// appended for the former state may be applied after the restore.
+// skipHeldAlarm skips the command of an alarm in a held group. The leader proposes none there, but a command proposed
+// for the previous state may be applied after the restore.
 func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false

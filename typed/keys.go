@@ -11,7 +11,7 @@ import (
 
 // limits are those of [KeyLimits].
 type limits struct {
-	keep        uint64 // milliseconds
+	keep        uint64 // how long a key is kept, in milliseconds
 	keys        uint64
 	resultBytes uint64
 }
@@ -27,25 +27,25 @@ func (l limits) keepFor() time.Duration { return time.Duration(l.keep) * time.Mi
 
 // keyTable remembers the commands that were applied with a key.
 //
-// Invariant: which keys it has depends only on the log, and never on the program's own limits or on
-// replies. Two releases may word an error differently, and must still agree on what is applied.
+// Invariant: its set of keys depends only on the log, and never on the program's own limits or on replies. Two releases
+// may word an error differently, and must still agree on which commands are applied.
 type keyTable struct {
 	keyList
-	// numbers has the number of each record, and of some that have expired.
+	// numbers maps each key to the sequence number of its record. It may still have some expired keys.
 	numbers map[hash]uint64
 	first   uint64 // the number of records[0]
-	// indexed are the expired records that numbers may still have, followed by records.
+	// indexed holds the expired records whose keys may still be in numbers, followed by records.
 	indexed      []keyRecord
 	replyBytes   uint64
-	droppedBytes uint64 // of replies that the array below replies still holds
+	droppedBytes uint64 // size of the dropped replies that the backing array of replies still references
 }
 
 // keyList is the part of a [keyTable] that is saved. Its slices only grow at the end and shrink at
 // the start, so a copy of it is a snapshot.
 type keyList struct {
-	keep    uint64      // of the last command with a key
+	keep    uint64      // the lifetime of keys in milliseconds, from the last command with a key
 	records []keyRecord // the oldest first
-	replies []string    // of the last records
+	replies []string    // the replies of the newest len(replies) records
 }
 
 type keyRecord struct {
@@ -53,8 +53,8 @@ type keyRecord struct {
 	at           int64 // in Unix milliseconds
 }
 
-// sweepKeys is how many expired keys one command deletes from the map. A million at once would hold
-// up every member for most of a second. A command adds only one key, so the map stays bounded.
+// sweepKeys is how many expired keys one command deletes from the map. A million at once would block every member for
+// most of a second. A command adds only one key, so the map stays bounded.
 const sweepKeys = 64
 
 // expire forgets the keys whose time has passed.
@@ -79,8 +79,8 @@ func (t *keyTable) expire(now int64) {
 	t.indexed = t.indexed[swept:]
 }
 
-// dropReplies drops the oldest replies while there are too many. A snapshot may share the array, so
-// they can't be cleared in it. Instead it is replaced, before they hold much memory.
+// dropReplies drops the oldest replies while tooMany returns true. A snapshot may share the backing array, so its
+// elements can't be cleared. Instead the array is copied before the dropped replies retain much memory.
 func (t *keyTable) dropReplies(tooMany func() bool) {
 	for tooMany() {
 		size := uint64(len(t.replies[0]))
@@ -153,7 +153,7 @@ func (t *keyTable) trim(l limits) {
 	t.dropReplies(func() bool { return t.replyBytes > l.resultBytes })
 }
 
-// write writes the list. Errors stay in w.
+// write encodes the list. The caller gets any error from w.Flush.
 func (l keyList) write(w *bufio.Writer) {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, l.keep), uint64(len(l.records)))
 	_, _ = w.Write(b)
@@ -190,7 +190,7 @@ func (t *keyTable) readRecord(r *bufio.Reader) error {
 	record := keyRecord{hash(b), hash(b[size:]), int64(binary.LittleEndian.Uint64(b[2*size:]))}
 	_, _ = r.Discard(len(b))
 	n, err := binary.ReadUvarint(r)
-	var reply strings.Builder // grows with what is there, whatever n claims
+	var reply strings.Builder // not preallocated, because n may be corrupt
 	for err == nil && n > 0 {
 		b, err = r.Peek(int(min(n, uint64(r.Size()))))
 		reply.Write(b)

@@ -15,19 +15,20 @@ import (
 // The expiry is in the command, and is compared with the time of the entry. So all members agree on it, also when they
 // replay, and no delay or wrong clock lets a command run after its key was forgotten.
 //
-// Members of 9e341301 can't decode such a command. While a group may have one, the gate refuses the command, and Do
-// sends it with an ordinary key instead. That form has a mark which old members don't see, so that it is refused in
-// turn if it is delayed until the group has begun to forget keys early.
+// Members of release 9e341301 can't decode such a command. While a group may have such a member, the leader rejects the
+// command, and Do resends it with an ordinary key. That form has a mark which old members ignore
+// (envelope.expiryOmitted), so that it is rejected in turn if it is delayed until the group has begun to forget keys
+// early.
 
 var (
 	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
 	errNoExpiry   = errors.New("it does not understand keys that expire early")
-	// errNeedsExpiry stands for replyNeedsExpiry.
+	// errNeedsExpiry is the error for replyNeedsExpiry.
 	errNeedsExpiry = fmt.Errorf("%w: the group was upgraded while the command was on its way", raft.ErrVersion)
 )
 
-// admitsExpiry reports whether a command with an expiry may enter the log. After the first one, that no longer depends
-// on the members, or each new member would stop it until it has caught up and reported its schema.
+// admitsExpiry reports whether a command with an expiry may enter the log. After the first such command, the answer is
+// always yes. Otherwise each new member would block them until it has caught up and reported its schema.
 func (m *machine) admitsExpiry() bool {
 	conf := m.conf.Load()
 	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
@@ -54,8 +55,8 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	return err
 }
 
-// mayTakeExpiry reports whether a command with an expiry should be offered to a target. For a single group, that only
-// saves a refusal. A cluster has to be asked, because the gate of one group does not know the other processes.
+// mayTakeExpiry reports whether to send a command with an expiry to a target. For a single group, the check only avoids
+// a rejection. For a cluster it is required, because one group's leader does not know the other processes.
 func mayTakeExpiry(to Target) bool {
 	if r := routerOf(to); r != nil {
 		return r.KeysMayExpire()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// keyPressure tells the verdict how full a [keyStore] is. It holds times instead of a count,
-// because only a command forgets keys, and a warning must also end in a group that gets none.
+// keyPressure tells the health check until when a [keyStore] is three quarters full, and full. It holds times instead
+// of a count, because only commands remove expired keys, and the warning must also end in an idle group.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 func (p *keyPressure) note(s *keyStore, l limits) {

@@ -20,8 +20,8 @@ type keyStore struct {
 	ordinary keyTable
 	// expiring has a table for each lifetime in use, the shortest first. None of them is empty.
 	expiring []keyTable
-	// usesExpiry is true from the first command with an expiry on. Members of 9e341301 can't apply that command, so
-	// they can't get past it either.
+	// usesExpiry is true once a command with an expiry has been applied. Members of release 9e341301 stop at that
+	// command, so they never reach such a state.
 	usesExpiry bool
 }
 
@@ -73,7 +73,7 @@ func (s *keyStore) recall(key, command hash) []byte {
 }
 
 // timeLeft returns for how long the key of a command keeps that command from running. The result is negative if the key
-// is unused, and 0 if that can't be known any more.
+// is unused, and 0 if the key has expired, so that its use is unknown.
 func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	const forever = time.Duration(math.MaxInt64)
 	if c.expiryOmitted && s.usesExpiry {
@@ -203,7 +203,7 @@ func (s savedKeys) dropReplies() {
 	}
 }
 
-// write writes the keys. Errors stay in w.
+// write encodes the keys. The caller gets any error from w.Flush.
 func (s savedKeys) write(w *bufio.Writer) {
 	s.lists[0].write(w)
 	if !s.usesExpiry {

@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and
-// the oldest events make room. The zero value is an empty log.
+// Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and the oldest events
+// are dropped. The zero value is an empty log.
 //
 // Its limit is 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded value and 64 bytes. Once
 // the log is a quarter above its limit, the leader drops the oldest events until the rest fit. It drops no event that
@@ -86,8 +86,8 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 	if err != nil {
 		return err
 	}
-	// If T can't be stored, Append has never worked. The check calls no method of T, so it accepts all that Append has
-	// written with the same type.
+	// Skip the check if T can't be stored, because then Append has never worked. The check calls no method of T, so it
+	// accepts everything that Append has written with the same type.
 	if t, unfit := eventType[T](); unfit == nil {
 		if err := events.check(t.outline, nil); err != nil {
 			return fmt.Errorf("%w; keep the earlier form of the type until Log.Rewrite has converted the events", err)
@@ -125,11 +125,11 @@ func eventType[T any]() (*valueType, error) {
 // that is safe in URLs and headers. It is valid on every member, and a reader may store it.
 type Cursor string
 
-// position is a [Cursor].
+// position is a parsed [Cursor].
 type position struct {
-	count uint64 // of the events up to here
-	// stamp tells the last of them from another event with its number: one that a restore has
-	// discarded, or one of an earlier group with the same name.
+	count uint64 // number of events up to here
+	// stamp distinguishes the last event from another with the same number: one that a restore has discarded, or one of
+	// an earlier group with the same name.
 	stamp uint64
 }
 
@@ -146,17 +146,17 @@ func (c Cursor) position() (p position, ok bool) {
 const (
 	defaultLogBytes = 8 << 20
 	eventOverhead   = 64 // about the size of a storedEvent
-	// backlogFactor is by how much events that are not delivered may exceed the limit. From then on,
-	// commands are refused.
+	// backlogFactor is the multiple of a log's limit that undelivered events may take before commands are refused.
 	backlogFactor = 8
-	// untendedFactor bounds a log that no leader trims, as in a simulation or a held group. It lies
-	// far beyond the point from which commands are refused for a delivery's sake.
+	// untendedFactor bounds a log that no leader trims, as in a simulation or a held group. It is a multiple of the
+	// log's limit, far above backlogFactor.
 	untendedFactor = 4 * backlogFactor
 )
 
-// eventLog is a [Log] of any type. Nothing in its slices is changed, so a copy is a snapshot.
+// eventLog is the non-generic content of a [Log]. The elements of its slices are never modified, so a copy is a
+// snapshot.
 type eventLog struct {
-	limit        uint64 // 0: the default
+	limit        uint64 // in bytes; 0 means defaultLogBytes
 	dropped      position
 	droppedBytes uint64
 	events       []storedEvent
@@ -174,7 +174,7 @@ func (e *storedEvent) stamp() uint64 {
 	return uint64(e.time) ^ uint64(e.index)*0x9e3779b97f4a7c15 // spreads the index over all bits
 }
 
-// progress is how many events a delivery has sent. The log has all that follow.
+// progress is how many events a delivery has sent. The log retains all later events.
 type progress struct {
 	name  string
 	count uint64
@@ -183,7 +183,7 @@ type progress struct {
 func (l *eventLog) count() uint64 { return l.dropped.count + uint64(len(l.events)) }
 func (l *eventLog) end() position { return l.at(l.count()) }
 
-// at returns the position after so many events, of which none that follows was dropped.
+// at returns the position after the first count events. count must not be less than l.dropped.count.
 func (l *eventLog) at(count uint64) position {
 	if count == l.dropped.count {
 		return l.dropped
@@ -213,13 +213,13 @@ func (l *eventLog) bytesAfter(count uint64) uint64 {
 
 func (l *eventLog) maxBytes() uint64 { return cmp.Or(l.limit, defaultLogBytes) }
 
-// backlogShare returns how much of the room for its backlog a delivery uses; 1 is all.
+// backlogShare returns the fraction of its backlog limit that a delivery uses.
 func (l *eventLog) backlogShare(p progress) float64 {
 	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
 }
 
-// add leaves it to a [receipt] to keep the limit. Only a leader's program knows which deliveries
-// there are, and members must drop the same events whatever their own programs have.
+// add appends an event. It enforces only untendedFactor, and leaves the normal limit to a [receipt]. Only the leader's
+// program knows which deliveries exist, and members must drop the same events whatever their own programs have.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
 	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
@@ -230,9 +230,8 @@ func (l *eventLog) push(e storedEvent) {
 	l.events = append(l.events, e)
 }
 
-// surplus returns up to where events must be dropped for the others to fit into so many bytes. That
-// spares those of the last entry, which no reader has had a chance to see, and those that are not
-// delivered.
+// surplus returns the event count up to which the log must be trimmed to fit into bytes. It spares undelivered events,
+// and the events of the last entry, which no reader has had a chance to see.
 func (l *eventLog) surplus(bytes uint64) (count uint64) {
 	if l.bytesAfter(l.dropped.count) <= bytes {
 		return l.dropped.count
@@ -247,17 +246,17 @@ func (l *eventLog) surplus(bytes uint64) (count uint64) {
 	}))
 }
 
-// trim drops the surplus.
+// trim drops the oldest events that exceed bytes; see surplus.
 func (l *eventLog) trim(bytes uint64) {
 	count, before := l.surplus(bytes), l.droppedBytes
 	l.dropped, l.droppedBytes, l.events = l.at(count), l.bytesUpTo(count), l.after(count)
-	// The array still holds what was dropped. Replace it before that takes much memory.
+	// The backing array still references the dropped events. Copy it before they take much memory.
 	if part := l.maxBytes()/4 + 1; before/part != l.droppedBytes/part {
 		l.events = slices.Clone(l.events)
 	}
 }
 
-// progressOf returns how far a delivery is; false: it has not begun.
+// progressOf returns the progress of a delivery, and false if the delivery has not begun.
 func (l *eventLog) progressOf(name string) (progress, bool) {
 	if i, begun := l.findDelivery(name); begun {
 		return l.deliveries[i], true
@@ -271,8 +270,8 @@ func (l *eventLog) findDelivery(name string) (int, bool) {
 	})
 }
 
-// delivered notes that a delivery has begun, and has sent all up to a position. If a restore has
-// discarded that position, the events that are there now were not sent.
+// delivered records that a delivery has begun, and has sent all events up to a position. It ignores a position that a
+// restore has discarded, because the current events were not sent.
 func (l *eventLog) delivered(name string, upTo position) {
 	p, _ := l.progressOf(name)
 	if l.has(upTo) {
@@ -295,7 +294,7 @@ func (l *eventLog) forget(name string) {
 
 // Pin implements [pack.Pinner].
 func (l *eventLog) Pin() (least uint64, encode func() []byte) {
-	const leastOverhead = 4 // of an encoded event
+	const leastOverhead = 4 // minimum overhead of an encoded event
 	pinned := *l
 	return l.bytesAfter(l.dropped.count) - uint64(len(l.events))*(eventOverhead-leastOverhead),
 		pinned.encode

@@ -51,7 +51,7 @@ func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
 	return all
 }
 
-// addUnfedLogs is called when the application is sealed.
+// addUnfedLogs adds a trimming duty for each [Log] without a [Feed]. It is called when the application is sealed.
 func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})

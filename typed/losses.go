@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// No type says whether a state has two pointers to one value, or a time in a zone. So its values
-// are inspected, and the member warns of what a restart would lose. It still saves the state: often
-// no command depends on what is lost, and without snapshots the log would grow for ever.
+// A state's type doesn't show whether it has two pointers to one value, or a time in a zone. So its values are
+// inspected, and the member warns of data that a restart would lose. It still saves the state: often no command depends
+// on that data, and without snapshots the log would grow forever.
 
-// inspections are those of one machine.
+// inspections holds the schedule and the last result of one machine's inspections.
 type inspections struct {
-	commands, due uint64 // how many were applied, and after how many the next early one is
+	commands, due uint64 // commands applied so far, and the count at which inspectEarly runs next
 	losses        atomic.Pointer[[]string]
 }
 
@@ -30,7 +30,7 @@ func (m *machine) inspectEarly(commands int) {
 	}
 }
 
-// inspectAll begins the inspection for a snapshot. Draft is that of the state, or nil.
+// inspectAll begins the full inspection for a snapshot. draft is the state's draft, or nil.
 func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -20,18 +20,18 @@ import (
 // machine is the state machine of an [App].
 type machine struct {
 	app     *registry
-	id      raft.PeerID   // of its member; empty: it has none
-	version atomic.Uint64 // of the group
-	others  otherPrograms // in the group
+	id      raft.PeerID   // the member's ID; empty if no member runs the machine
+	version atomic.Uint64 // the group's version
+	others  otherPrograms // the other programs in the group
 
-	zeros      pack.Zeros // of its digests
+	zeros      pack.Zeros // how digests encode zero values; see digestZeros
 	localTimes bool       // see followZones
 
 	mu          sync.RWMutex
 	state       any // points to a value of app.state.goType
 	keys        keyStore
-	latest      time.Time  // of the last command
-	latestIndex raft.Index // of the last command
+	latest      time.Time  // time of the last command
+	latestIndex raft.Index // index of the last command
 	torn        bool       // a command has panicked, and may have changed a part of the state
 
 	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
@@ -44,14 +44,14 @@ type machine struct {
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
-	// usesExpiry is a copy of keys.usesExpiry for the gate, which can't wait for the lock.
+	// usesExpiry is a copy of keys.usesExpiry for the check in [machine.Gate], which can't wait for the lock.
 	usesExpiry atomic.Bool
 
 	pressure keyPressure
 	comparer comparer
 	meter    callMeter
 	inspections
-	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
+	onQuery func(name string, arg []byte) // set by TypedOnQuery, or nil
 
 	ended  atomic.Bool // see errEnded
 	staged atomic.Bool // see bridge.Staged
@@ -59,7 +59,7 @@ type machine struct {
 	actor
 
 	watchers sync.Mutex
-	changed  chan struct{} // closed at the next change; nil: nobody waits
+	changed  chan struct{} // closed at the next change; nil while nobody waits
 }
 
 // unknownVersion lets all commands pass, for a test that calls Apply without a member.
@@ -137,7 +137,7 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	if reply, ok := m.applyOwn(&c); ok {
 		return reply, nil
 	}
-	if version := m.version.Load(); c.since > version { // it has gone past the gate of the leader, see [CommandOf.Encode]
+	if version := m.version.Load(); c.since > version { // the command has bypassed the leader's version check; see [CommandOf.Encode]
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
 	now := e.Time.UnixMilli()
@@ -202,7 +202,7 @@ func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 	return reply, nil
 }
 
-// local is a [machine] of any state.
+// local is the interface through which calls use a member's [machine].
 type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)
@@ -219,7 +219,8 @@ func (m *machine) registry() *registry { return m.app }
 
 var errTorn = errors.New("its state machine has stopped in the middle of a command")
 
-// view calls f, which changes nothing, unless the state is torn.
+// view calls f with the read lock held. f must not change the state. view fails if the group is deleted, or if a
+// command has panicked.
 func (m *machine) view(f func(state any)) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

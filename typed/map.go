@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Map is an ordered map for a large part of a state. Its snapshots and digests hold up commands for
-// a time that does not depend on its size. The zero value is empty and ready to use.
+// Map is an ordered map for a large part of a state. Its snapshots and digests block commands for a time that does not
+// depend on its size. The zero value is empty and ready to use.
 //
 // The keys are strings or integers, and the values anything that can be stored. A Map keeps them
 // encoded, so Set stores a copy and each read returns a new one, even if V is a pointer. Use
@@ -26,7 +26,7 @@ type Map[K mapKey, V any] struct {
 	table pack.Table
 }
 
-// mapKey leaves out the floats, of which NaN has no place in an order.
+// mapKey excludes floats, because NaN can't be ordered.
 type mapKey interface {
 	~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
@@ -79,8 +79,8 @@ func (m *Map[K, V]) Delete(key K) { m.table.Delete(&key) }
 
 // All yields the entries in ascending order of their keys.
 //
-// The loop may change the map. It does not get the keys that it has added, nor those that it has
-// deleted in the meantime, and it gets each value as it is by then.
+// The loop may change the map. It skips keys that were added or deleted since it began, and yields the current value of
+// each other key.
 func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.span(pack.All, *new(K)) }
 
 // From is [Map.All] for the keys that are not less than first. Break where your range ends.

@@ -14,7 +14,7 @@ type Option struct {
 	set   func(*options) error
 }
 
-// usage is a function that takes options.
+// usage names a function that takes options.
 type usage string
 
 const forNew, forCommand, forQuery usage = "New", "Command", "Query"
@@ -23,7 +23,7 @@ type options struct {
 	errors []error
 	since  uint32
 	limits limits
-	codec  *ownCodec // nil: the default
+	codec  *ownCodec // nil for the default codec
 	atomic bool
 
 	replaces []predecessor
@@ -50,8 +50,8 @@ func (o *options) set(u usage, opts []Option) error {
 // method returns one of them, or wraps it, [errors.Is] finds it in the caller's error: on any
 // member, and in a retry after a restart. Of any other error only the text reaches the caller.
 //
-// A sentinel is known by its text. After a release has changed that, errors.Is fails for the
-// answers that keys have kept from before.
+// A sentinel is identified by its text. If a release changes that text, errors.Is fails for the results that were
+// stored with a [Key] before.
 func Errors(sentinels ...error) Option {
 	return Option{"Errors", []usage{forNew, forCommand, forQuery}, func(o *options) error {
 		for _, err := range sentinels {

@@ -64,7 +64,7 @@ func (m *machine) PrintCommand(cmd []byte) bridge.PrintedCommand {
 }
 
 func (m *method) printArgument(encoded []byte) (text []byte, err error) {
-	defer func() { // a user's codec may be what panics
+	defer func() { // a user's codec may panic
 		if p := recover(); p != nil {
 			err = fmt.Errorf("decoding the argument panics: %v", p)
 		}

@@ -131,7 +131,7 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 	yield(nil, err)
 }
 
-// reader runs one query on one member. Like a command, it gets and returns bytes.
+// reader runs one query on one member. As for a command, the argument and the reply are encoded.
 type reader struct {
 	node    *node.Node
 	machine local
@@ -155,10 +155,10 @@ func (m *method) reader(to Target, arg any) (r reader, err error) {
 	return r, nil
 }
 
-// awaitChange returns when a watch should read again, or why there may never be a change.
+// awaitChange returns nil when a watch should read again, or an error if the member has lost contact with its group.
 func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error {
 	for {
-		select { // the next read says what has ended
+		select { // if ctx or the member has ended, the next read reports it
 		case <-changed:
 		case <-ctx.Done():
 		case <-r.node.Done():

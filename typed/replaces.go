@@ -8,9 +8,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Replaces lets a [Command] inherit the keys of the one that it replaces. A request that old has
-// applied with a [Key], and whose retry arrives after the upgrade, then gets its result instead of
-// [ErrKeyReused]. The function returns the argument that old would have got for the same request:
+// Replaces lets a [Command] inherit the keys of the command that it replaces. If old has applied a request with a
+// [Key], and the retry arrives after the upgrade, the retry gets the stored result instead of [ErrKeyReused]. The
+// function returns the argument that old would have got for the same request:
 //
 //	enqueue2 = typed.Command(app, "enqueue2", (*Queue).Enqueue2, typed.Since(2),
 //		typed.Replaces(enqueue, func(j NewJob) string { return j.Payload }))
@@ -35,7 +35,7 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 // all three steps have succeeded.
 func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
 	return func(encoded []byte) (recoded []byte, ok bool) {
-		defer func() { _ = recover() }() // it would fail every member, for the sake of a reply
+		defer func() { _ = recover() }() // a panic would fail every member, although only a reply is affected
 		var value A
 		if from.decode(encoded, &value) != nil {
 			return nil, false
@@ -49,10 +49,10 @@ func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([
 	}
 }
 
-// predecessor is what [Replaces] or [Fallback] was given.
+// predecessor holds the arguments of [Replaces] or [Fallback] in non-generic form.
 type predecessor struct {
 	*method
-	from    reflect.Type // the argument of the command that replaces it
+	from    reflect.Type // the argument type of the new command
 	convert func(arg []byte) ([]byte, bool)
 	// convertResult turns the predecessor's result into that of the new command. It is nil for [Replaces].
 	convertResult func(result []byte) ([]byte, bool)
@@ -111,8 +111,8 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	return nil
 }
 
-// withZeros returns an argument as 8c3307c8 encoded it, see [pack.KeepZero]. So a retry that
-// crosses the upgrade is the same request.
+// withZeros returns an argument as release 8c3307c8 encoded it; see [pack.KeepZero]. So a retry across the upgrade is
+// recognized as the same request.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false

@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	// ErrRefused is in every error that a command or query has returned itself, and in no failure of
-	// the group. Such an error has the text that the method gave it, and wraps what [Errors] has
-	// declared. The command has run, so raft.OutcomeOf says raft.Committed.
+	// ErrRefused matches every error that a command or query has returned itself, and no failure of the group. Such an
+	// error has the text that the method gave it, and wraps the sentinels declared with [Errors]. The command has run,
+	// so raft.OutcomeOf says raft.Committed.
 	ErrRefused = errors.New("refused by the application")
 	// ErrKeyReused means that another command has run with the [Key], or the same one with another
 	// argument. This call has applied nothing. But it may be the retry of a request that an earlier
@@ -23,24 +23,24 @@ var (
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
-// A reply is what the state machine returns for a command, and a query for its caller. It is bytes,
-// so that the first caller gets the same as a retry, and shares no memory with the state. Its first
-// byte says what follows. The numbers are part of the format of snapshots.
+// A reply is the encoded outcome of a command or a query. It is bytes, so that the first caller gets the same as a
+// retry, and shares no memory with the state. Its first byte is one of these kinds, and the comments say what follows.
+// The numbers are part of the format of snapshots.
 const (
 	replyResult   = 0 // the encoded result
-	replyRefusal  = 1 // the text, and those of the sentinels, each after its length
+	replyRefusal  = 1 // the error's text, then the sentinels' texts, each with a length prefix
 	replyLost     = 2 // why there is no result
 	replyReused   = 3
 	replyFull     = 4 // the details, as text
-	replyEarly    = 5 // likewise
+	replyEarly    = 5 // the details, as text
 	replyPanicked = 6 // the value of a panic on trial, as text
 
 	replyExpired     = 8 // the time of the entry, in Unix milliseconds
 	replyNeedsExpiry = 9
 )
 
-// beforeWait is followed, at the end of a replyFull, by the time until there is room. That is a
-// part of the text because earlier releases show all of it.
+// beforeWait precedes the time to wait at the end of a replyFull. The time is part of the text, because earlier
+// releases display the whole reply.
 const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {
@@ -68,7 +68,7 @@ func (m *method) refusalReply(err error) []byte {
 // operation is a kind of call, as a [raft.Error] describes it.
 type operation struct {
 	name string
-	done raft.Outcome // if the method has run
+	done raft.Outcome // the outcome to report if the method has run
 }
 
 var applying, querying = operation{"apply", raft.Committed}, operation{"query", raft.NotAppended}
@@ -77,7 +77,7 @@ func (op operation) fail(m *method, o raft.Outcome, format string, args ...any) 
 	return &raft.Error{Op: op.name, Outcome: o, Err: finalError{m.name, fmt.Errorf(format, args...)}}
 }
 
-// finalError is a cause that this package has found itself, so a retry would find it again.
+// finalError is an error that this package has detected itself, so a retry would fail in the same way.
 type finalError struct {
 	method string
 	cause  error
@@ -122,7 +122,7 @@ func decodeReply(op operation, m *method, results coder, reply []byte, result an
 		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
 	case replyFull:
 		_, text, _ := strings.Cut(string(rest), beforeWait)
-		wait, _ := time.ParseDuration(text) // an earlier release does not say
+		wait, _ := time.ParseDuration(text) // an earlier release sends no time
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case replyExpired:
@@ -138,8 +138,8 @@ func decodeReply(op operation, m *method, results coder, reply []byte, result an
 	return op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
 }
 
-// reusedError leaves out of a [raft.Error] that it is "safe to retry". With the same key that is
-// pointless, and with a new one it may apply a request twice.
+// reusedError removes "safe to retry" from the text of a [raft.Error]. A retry with the same key is pointless, and one
+// with a new key may apply a request twice.
 type reusedError struct{ error }
 
 func (e reusedError) Unwrap() error { return e.error }
@@ -159,7 +159,7 @@ func (r *refusal) Error() string        { return r.text }
 func (r *refusal) Unwrap() []error      { return r.sentinels }
 func (r *refusal) Is(target error) bool { return target == ErrRefused }
 
-// As answers [raft.OutcomeOf], which would say that the outcome is unknown.
+// As provides a [raft.Error] to [raft.OutcomeOf], which would otherwise report an unknown outcome.
 func (r *refusal) As(target any) bool {
 	e, ok := target.(**raft.Error)
 	if ok {

@@ -31,8 +31,8 @@ type savepoint struct {
 	grown atomic.Pointer[smallField]
 }
 
-// maxSmallBytes is the size of a small field from which on the verdict warns. Copying that much takes about as long as
-// a write to a fast disk.
+// maxSmallBytes is the size of a small field above which node.Node.Health warns. Copying that much takes about as long
+// as a write to a fast disk.
 const maxSmallBytes = 1 << 20
 
 // begin must be called before the command. It panics if a small field can't be copied, and rollBack then still works.

@@ -48,7 +48,8 @@ func marshalsItself(t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[binaryMarshaler]())
 }
 
-// newCopier returns the copier of a type, or why there is none. Open has the types that contain t.
+// newCopier returns the copier of a type, or an error if it can't be copied. open holds the enclosing types, to detect
+// recursion.
 func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *copier, err error) {
 	if outer := open[t]; outer != nil {
 		outer.recursive = true

@@ -49,7 +49,7 @@ func (p fieldPath) then(i int) fieldPath { return append(slices.Clip(p), i) }
 // maxArrayBytes is the size up to which an array is cheap enough to be copied without a tag.
 const maxArrayBytes = 16 << 10
 
-// newRollbackPlan returns the plan for a state. Rebuilds says that the application has the option [Rebuild].
+// newRollbackPlan returns the plan for a state. rebuilds is true if the application has the option [Rebuild].
 func newRollbackPlan(state reflect.Type, rebuilds bool) rollbackPlan {
 	p := rollbackPlan{rebuilds: rebuilds}
 	p.add(state, planned{path: cmp.Or(state.Name(), state.String()), stored: true})

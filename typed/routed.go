@@ -14,14 +14,14 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file has what calls need whose target is a group of package cluster.
+// This file implements calls whose target is a group of package cluster.
 
 type (
 	router      = bridge.Router[node.ReadOption]
 	routedQuery = bridge.Query[node.ReadOption]
 )
 
-// routerOf returns nil for any other target.
+// routerOf returns the router of a cluster's group, or nil for any other target.
 func routerOf(to Target) router { return bridge.RouterOf[node.ReadOption](to) }
 
 // checkRouter returns an error unless the group is one of the method's application.
@@ -32,14 +32,14 @@ func (m *method) checkRouter(r router) error {
 	return nil
 }
 
-// unansweredByGroup is [unanswered] for a group. That one of its members has ended does not matter:
-// the next attempt finds another.
+// unansweredByGroup is [unanswered] for a cluster's group. A stopped member does not end the retries there, because the
+// next attempt finds another.
 func unansweredByGroup(err error) bool {
 	return err != nil && raft.OutcomeOf(err) != raft.NotAppended && !errors.Is(err, ErrRefused) &&
 		!errors.As(err, new(finalError)) && !errors.Is(err, raft.ErrTooLarge)
 }
 
-// routed returns the first call of the query.
+// routed builds the request for a query to a cluster's group.
 func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery, error) {
 	call := routedQuery{Name: m.name, Options: opts, Shape: m.shape}
 	err := m.checkRouter(r)
@@ -60,7 +60,7 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		if reply, err = r.Query(ctx, call); err != nil {
 			break
 		}
-		// A linearizable read never goes back behind this one, whichever replica serves it.
+		// Drop the options, so that later reads are linearizable, and never older than this one on any replica.
 		sum := sha256.Sum256(reply)
 		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return
@@ -69,7 +69,7 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 	yield(nil, err)
 }
 
-// Check implements bridge.Machine. In the log, such a command would stop every member.
+// Check implements bridge.Machine. A command that fails this check would stop every member if it entered the log.
 func (m *machine) Check(cmd []byte) error {
 	if len(cmd) == 0 {
 		return nil // a barrier
@@ -89,8 +89,8 @@ func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 	return pack.NewOutline([]pack.Named{{Type: result, GoType: goType}}).Append(nil)
 }
 
-// CheckQuery implements bridge.Machine. A field of the caller's result that this program does not
-// have would come back as zero, and look right.
+// CheckQuery implements bridge.Machine. It rejects a caller whose result type has a field that this program lacks,
+// because that field would come back as a plausible zero.
 func (m *machine) CheckQuery(name string, shape []byte) error {
 	q := m.app.queries[name]
 	if q == nil {

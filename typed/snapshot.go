@@ -49,11 +49,11 @@ func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	return state, err
 }
 
-// encodedState is saved only if it can be decoded, which is not certain with the user's methods or
-// codec. A snapshot replaces the log, so one that can't be restored would lose the state.
+// encodedState is the fsm.Saver for a drafted state. With the user's methods or codec, it first checks that the state
+// can be decoded. A snapshot replaces the log, so one that can't be restored would lose the state.
 type encodedState struct {
 	draft *pack.Draft
-	check func(context.Context) error // nil: none is needed
+	check func(context.Context) error // nil if no check is needed
 }
 
 func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -68,7 +68,8 @@ func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 
 func (encodedState) Release() {}
 
-// pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
+// pin calls the Snapshot or Digest method of a state that saves itself. It takes the write lock, because cloning a
+// copy-on-write tree modifies it.
 func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -86,7 +87,7 @@ func (m *machine) saverOfDraft(state encodedState) *saver {
 	return m.saver(state)
 }
 
-// saver adds the rest of a snapshot to a state that was just pinned. The caller holds the state.
+// saver adds the flags and the keys to a point-in-time view of the state. The caller holds m.mu.
 func (m *machine) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
 		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
@@ -101,9 +102,9 @@ type saver struct {
 	state fsm.Saver
 
 	others otherPrograms
-	events []feedEvents // to be checked for the others
+	events []feedEvents // checked against the other programs' schemas
 	digest bool
-	found  *pack.Inspection // to be finished; nil: none
+	found  *pack.Inspection // an inspection that Save finishes, or nil
 	*inspections
 }
 
@@ -114,7 +115,7 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 		return cmp.Or(ctx.Err(), err)
 	}
 	head := bufio.NewWriter(w)
-	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush has the error
+	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush returns any error
 	s.keys.write(head)
 	if err := head.Flush(); err != nil {
 		return err
@@ -191,7 +192,8 @@ func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 	return err
 }
 
-// read reads a snapshot. With check, a state may only say whether it could.
+// read decodes a snapshot, and returns its state, keys and flags. If check is set, it only verifies that all members
+// could restore the snapshot, and returns no state.
 func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, error) {
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
@@ -208,7 +210,7 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 		flags |= held
 	}
 	state := m.app.state.zero()
-	var encoded bytes.Buffer // only to check it for other programs
+	var encoded bytes.Buffer // filled only for the check against other programs
 	switch {
 	case err != nil:
 	case flags&flagOwnSnapshot == 0 && check && len(m.others.list) > 0:
@@ -276,7 +278,7 @@ func (m *machine) decodeState(r io.Reader, flags byte, state any) error {
 	return err
 }
 
-// watchedReader keeps the error of a disk apart from those of the format.
+// watchedReader records read errors, to distinguish them from format errors.
 type watchedReader struct {
 	io.Reader
 	err error
@@ -290,7 +292,7 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// stateReader is a snapshot from where the state begins.
+// stateReader is a snapshot reader that is positioned at the start of the state.
 type stateReader struct {
 	fsm.SnapshotReader
 	rest io.Reader

@@ -15,18 +15,18 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// stateType is what is known about the type of a state. Its methods take a pointer to one.
+// stateType describes the Go type S of a state. Its methods take a *S.
 //
 // Neither it nor [machine] is generic, so that they are compiled once, and not for each type in
 // each package that has an application.
 type stateType struct {
 	goType      reflect.Type
-	own         *ownCodec  // nil: packed
-	packed      *pack.Type // if savesItself, only for what was saved before
+	own         *ownCodec  // nil for the default codec
+	packed      *pack.Type // if savesItself, used only to read older snapshots
 	unfit       error      // why packed can't be used
-	maps        [][]int    // the fields that are never nil; an empty index is S itself
-	inspected   *pack.Type // says what its snapshots may lose
-	rebuild     func(any)  // see Rebuild; nil: none
+	maps        [][]int    // index paths of the map fields, which are never nil; an empty path is S itself
+	inspected   *pack.Type // used to find data that snapshots would lose
+	rebuild     func(any)  // set by Rebuild, or nil
 	savesItself bool
 	digests     bool
 
@@ -35,7 +35,7 @@ type stateType struct {
 	rollback rollbackPlan
 }
 
-// What a state has that saves itself.
+// A state that saves itself implements these interfaces.
 type (
 	snapshotter interface{ Snapshot() (fsm.Saver, error) }
 	restorer    interface {
@@ -133,7 +133,8 @@ func (t *stateType) empty() any {
 	return s
 }
 
-// tryDerive is derive for a backup. Once that is in the log, a panic would fail every member.
+// tryDerive is derive for checking a backup, and returns a panic as an error. Once the backup is in the log, that panic
+// would fail every member.
 func (t *stateType) tryDerive(s any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -145,7 +146,7 @@ func (t *stateType) tryDerive(s any) (err error) {
 	return nil
 }
 
-// derive makes the fields that are not stored.
+// derive calls the function of [Rebuild], which computes the fields that are not stored.
 func (t *stateType) derive(s any) {
 	if t.rebuild != nil {
 		t.rebuild(s)
@@ -153,8 +154,8 @@ func (t *stateType) derive(s any) {
 	}
 }
 
-// makeMaps replaces nil maps by empty ones. Otherwise the first command to use a map that a release
-// has added would panic, on every member. And what it sets in a copy of a Map would be lost.
+// makeMaps replaces nil maps by empty ones. Otherwise the first command to use a newly added Go map would panic on
+// every member, and entries set through a copy of a Map would be lost.
 func (t *stateType) makeMaps(s any) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
@@ -165,7 +166,7 @@ func (t *stateType) makeMaps(s any) {
 	}
 }
 
-// setReadOnly lets only commands change the Maps of a state.
+// setReadOnly locks or unlocks the Maps of a state, so that only commands can change them.
 func (t *stateType) setReadOnly(s any, readOnly bool) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
@@ -174,8 +175,8 @@ func (t *stateType) setReadOnly(s any, readOnly bool) {
 	}
 }
 
-// draft begins to encode s. It leaves out the maps that makeMaps brings back, so that an earlier
-// release can read a state that has new ones, until they are used.
+// draft begins to encode s. It omits the empty maps that makeMaps recreates, so that an earlier release can read a
+// state with new maps until they are used.
 func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	shallow := t.zero()
 	fieldOf(shallow, nil).Set(fieldOf(s, nil))
@@ -209,9 +210,9 @@ func (t *stateType) decode(r io.Reader, s any) error {
 	return t.own.unmarshal(b, s)
 }
 
-// digestZeros returns the rule for the digests of a group. Those of 8c3307c8 have a zero decimal,
-// so a release that adds such a field would seem to have diverged. They leave it out only while
-// the members' programs differ, and none is of 8c3307c8, which reports no schema.
+// digestZeros returns how the digests of a group encode zero fields that marshal themselves, such as a decimal. Release
+// 8c3307c8 includes them, so a program that adds such a field would seem to have diverged. They are omitted only while
+// the members' programs differ, and no member runs 8c3307c8, which reports no schema.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

@@ -43,7 +43,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		return nil, err
 	}
 	refusal, p := result.refusal, result.panic
-	// A command may rely on a state that only its own version makes, and its caller may have a fallback.
+	// Report the version instead of the failure. The command may rely on a state that exists only in its own version,
+	// and its caller may have a fallback.
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
@@ -71,7 +72,7 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return recorded, m.refuse(command, p, c.keyed)
 }
 
-// proposal returns the encoded command cmd with another flag and refusal.
+// proposal returns cmd encoded with the given atomic flag and refusal.
 func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	if c.atomic == atomic && c.refusal == nil && refusal == nil {
 		return cmd
@@ -165,8 +166,8 @@ func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p
 	return nil, nil
 }
 
-// panicLogInterval is the least time between two stacks of one command in the log of a process. Clients decide how
-// often a command panics.
+// panicLogInterval is the minimum time between logged stack traces of one command in a process, because clients control
+// how often a command panics.
 const panicLogInterval = 10 * time.Second
 
 // panicLog limits the rate at which the panics of one command are logged.
@@ -212,7 +213,7 @@ func (m *machine) RunningCommand() (index raft.Index, name, argument string) {
 // argumentText returns the beginning of an encoded argument, on one line. It prefers JSON, which shows the values
 // behind pointers.
 func (m *method) argumentText(arg []byte) (text string) {
-	defer func() { // the argument's own methods may be what panics
+	defer func() { // the argument's own methods may panic
 		if recover() != nil {
 			text = shorten(fmt.Sprintf("0x%x", arg))
 		}

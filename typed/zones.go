@@ -6,11 +6,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Members of 8c3307c8 decode a wrapped time in the zone of their machine, so calendar arithmetic on
-// it gives other results than here. An entry must have the same effect on all members, and in every
-// replay. So it is applied by their rule if one of them may have been a voter at that entry.
+// Members of release 8c3307c8 decode a wrapped time in their machine's zone, so calendar arithmetic on it gives other
+// results than in this release. An entry must have the same effect on all members, and in every replay. So it is
+// applied by the old rule if such a member may have been a voter at that entry.
 
-// followZones is called with each configuration.
+// followZones sets localTimes for a new configuration: it is true while any voter may run release 8c3307c8.
 func (m *machine) followZones(c *raft.Configuration) {
 	local := m.id != "" && slices.ContainsFunc(c.Voters, func(p raft.Peer) bool {
 		return !hasSchema(c, p.ID)
@@ -19,7 +19,7 @@ func (m *machine) followZones(c *raft.Configuration) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.localTimes = local
-		m.app.state.setLocalTimes(m.state, local) // or it would differ from one that is restored later
+		m.app.state.setLocalTimes(m.state, local) // or the state would differ from one that is restored later
 	}
 }
 

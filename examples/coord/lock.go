@@ -16,7 +16,7 @@ import (
 
 // This file is a client of the service. Package client adds the keys, the retries and the failover.
 
-// lockTTL is for how long a lock outlasts its holder. It is much longer than a failover takes.
+// lockTTL is how long a lock stays held after its holder has died. It is much longer than a failover takes.
 const lockTTL = 30 * time.Second
 
 // withLock waits for a lock, and then calls work with the fencing token. The context of work ends when the lock can't be
@@ -53,7 +53,7 @@ func withLock(ctx context.Context, c *http.Client, key string, work func(ctx con
 	if ctx.Err() == nil && leased.Err() != nil {
 		return fmt.Errorf("the lock may be lost: %w", context.Cause(leased))
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL) // after that, the lease's end releases it
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL) // after that, the lease's expiry releases the lock
 	defer cancel()
 	return call(ctx, c, "POST", path, fmt.Sprintf(`{"if":%d,"delete":true}`, lock.Rev), new(Item))
 }

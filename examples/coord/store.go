@@ -11,20 +11,20 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Store is the replicated state: all of it, or that of one tenant.
+// Store is the replicated state of the whole service, or of one tenant.
 type Store struct {
-	Rev     uint64 // of the last change
+	Rev     uint64 // revision of the last change
 	Items   typed.Map[string, Item]
 	Changes typed.Log[Item]
 
 	Leases    typed.Map[uint64, Lease]
-	Deadlines typed.Map[string, Lease]    // the same, in the order of their ends
+	Deadlines typed.Map[string, Lease]    // the same leases, ordered by their ends
 	Held      typed.Map[string, struct{}] // "ID/KEY" for each key with a lease
 
 	upgrade // only for the data of an earlier release
 }
 
-// Item is what a key holds, or a change of that.
+// Item is the value of a key, or a change of that value in the feed.
 type Item struct {
 	Value   string `json:"value"`
 	Rev     uint64 `json:"rev"` // see nextRevision
@@ -32,7 +32,7 @@ type Item struct {
 	Deleted bool   `json:"deleted,omitempty"`
 }
 
-// Lease deletes its keys when it ends.
+// Lease is a deadline at which its attached keys are deleted.
 type Lease struct {
 	ID   uint64        `json:"id"`
 	Ends time.Time     `json:"ends"`
@@ -49,7 +49,7 @@ type Write struct {
 	If     *uint64 `json:"if"` // the revision that the key must have; 0 if it must not exist
 }
 
-// Listing is the keys with a prefix, and the place from which a watch sees their later changes.
+// Listing holds the keys with a prefix, and the cursor from which a watch sees their later changes.
 type Listing struct {
 	Items  map[string]Item `json:"items"`
 	Cursor typed.Cursor    `json:"cursor"`
@@ -131,7 +131,7 @@ func (s *Store) Grant(e raft.Entry, ttl time.Duration) (Lease, error) {
 	return s.prolong(e, Lease{ID: uint64(e.Index), TTL: ttl}), nil
 }
 
-// Renew gives a lease its whole time again. One that is overdue is lost, even before Expire runs.
+// Renew extends a lease by its TTL from now. An overdue lease can't be renewed, even before Expire runs.
 func (s *Store) Renew(e raft.Entry, id uint64) (Lease, error) {
 	lease, _ := s.Leases.Get(id)
 	if !lease.liveAt(e.Time) {

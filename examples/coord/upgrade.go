@@ -8,12 +8,13 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// The first release of this program counted its revisions, so a restore took them back. This file lets its logs and
-// snapshots keep their meaning. In a new program, leave the file out, and use write.Do and nextRevision directly.
+// The first release of this program used a counter for revisions, so a restore moved them backward. This file lets its
+// logs and snapshots keep their meaning. In a new program, leave the file out, and use write.Do and nextRevision
+// directly.
 
 // upgrade is the part of the [Store] that tells the two kinds of revisions apart.
 type upgrade struct {
-	// ByTime is true from the first command on that only later releases have.
+	// ByTime is true once a "write2" command has been applied. Revisions are then based on the time.
 	ByTime bool
 }
 
