@@ -27,7 +27,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
 	// An initial voter without a permit has restarted. It takes part with an empty replica, which can't bootstrap the
-	// group by itself. It does not while the copy is stale, and may only be replaying the Founding phase.
+	// group by itself. It waits for a current copy first, because a stale copy may only be replaying the Founding
+	// phase.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
