@@ -19,15 +19,15 @@ import (
 func TestExcusesAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
 	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(page), "\n## Known limits")
-	var rows, names []string
-	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(table, -1) {
-		rows = append(rows, row[1])
+	_, section, _ := strings.Cut(string(page), "\n## Known limits")
+	var titles, names []string
+	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(section, -1) {
+		titles = append(titles, limit[1])
 	}
 	for e := range checkers.Excuses {
 		names = append(names, e.String())
 	}
-	require.Equal(t, names, rows, "checkers/excuses.go and the known limits in docs/ASSUMPTIONS.md")
+	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the known limits in docs/ASSUMPTIONS.md")
 }
 
 // An excuse that no checker needs any longer leaves the list.
