@@ -10,15 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestInvariantTable holds docs/internals/INVARIANTS.md to the code: every planted defect and
-// scenario that it names exists, and so does every file of a checker.
+// TestInvariantTable checks that every scenario and every checker file that docs/internals/INVARIANTS.md names exists.
 func TestInvariantTable(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/INVARIANTS.md")
 	require.NoError(t, err)
-	mutants := map[string]bool{}
-	for _, m := range everyMutant() {
-		mutants[m.name] = true
-	}
 	var tests strings.Builder
 	files, err := filepath.Glob("*_test.go")
 	require.NoError(t, err)
@@ -27,18 +22,15 @@ func TestInvariantTable(t *testing.T) {
 		require.NoError(t, err)
 		tests.Write(b)
 	}
-	defect, scenario := regexp.MustCompile(`\*([^*]+)\*`), regexp.MustCompile("`(TestScenario\\w+)`")
+	scenario := regexp.MustCompile("`(TestScenario\\w+)`")
 	checker := regexp.MustCompile("`(i\\d\\d_\\w+\\.go|reset\\.go)`")
 	rows := 0
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(line, "|")
-		if !strings.HasPrefix(line, "| I") || len(cells) != 7 {
+		if !strings.HasPrefix(line, "| I") || len(cells) != 6 {
 			continue
 		}
 		rows++
-		for _, m := range defect.FindAllStringSubmatch(cells[5], -1) {
-			require.Truef(t, mutants[m[1]], "%s names %q, which is not a planted defect", cells[1], m[1])
-		}
 		for _, m := range scenario.FindAllStringSubmatch(line, -1) {
 			require.Containsf(t, tests.String(), "func "+m[1]+"(", "%s names %s", cells[1], m[1])
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // mayImport is the import table: the packages of this module that each package may import. A new
-// package needs an entry here, and one in docs/internals/PACKAGES.md.
+// package needs an entry here. docs/internals/PACKAGES.md describes the layers.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
 	"client":                       nil, // programs that only call a service import nothing else
@@ -274,7 +274,7 @@ func importTable(t *tree) []string {
 		}
 		if _, known := mayImport[f.dir]; !known && !f.in(programs...) {
 			out = append(out, f.path+": package "+f.dir+" is not in the import table; "+
-				"add it to test/tidy/imports_test.go and docs/internals/PACKAGES.md")
+				"add it to test/tidy/imports_test.go")
 			continue
 		}
 		for _, s := range f.ast.Imports {
