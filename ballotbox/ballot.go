@@ -50,8 +50,8 @@ func (b *Ballot) Unanimous(c *raft.Configuration) bool {
 	})
 }
 
-// Answer returns the incarnation with which voter id answered, and whether it granted its vote. The incarnation is 0
-// if the voter has not answered.
+// Answer returns the incarnation that the voter with the given id answered with, and whether the voter granted its
+// vote. The incarnation is 0 if the voter has not answered.
 func (b *Ballot) Answer(id raft.PeerID) (incarnation uint64, granted bool) {
 	for i := range b.answers {
 		if b.answers[i].by.ID == id {
