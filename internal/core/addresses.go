@@ -13,11 +13,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file finds the address of a peer, also one that has moved. Package addresses has the rules.
+// This file finds the address of a peer, even if the peer has moved. Package addresses has the rules.
 //
-// Addresses are in the log, and the log can't be changed without a quorum. So without this, a
-// majority that has moved could never elect a leader, and a mistyped address could cost the quorum
-// for good.
+// Addresses are in the log, and the log can't be changed without a quorum. So without this file, a majority that has
+// moved could never elect a leader, and a mistyped address could cost the quorum for good.
 //
 // It changes one decision of the paper: a membership change waits until a quorum has answered at
 // the new addresses.
@@ -56,10 +55,10 @@ func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 	}
 }
 
-// knownAddress returns the address of a peer in the configuration in force, unless the
-// peer has given a newer one. A leader's own log is the newest, so it goes by the configuration.
-// Peers outside the configuration must be answered, too: joining and removed members, and a leader
-// that leads until its own removal is committed.
+// knownAddress returns a peer's address from the current configuration, unless the peer has reported a newer address.
+// A leader has the newest log, so it always prefers the configuration. knownAddress also finds peers outside the
+// configuration, because they need replies too: peers that are being added, removed peers, and a leader whose own
+// removal is not committed yet.
 func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	conf := c.configuration()
 	learned, newer := c.addresses.Learned(id, conf.Index)
@@ -114,7 +113,7 @@ func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 	c.sendAt(to, r.There, &message.Locate{ID: r.ID(salt), Addr: r.Back})
 }
 
-// onLocate answers any peer of the group: this member may not know the present ones.
+// onLocate replies to a Locate from any peer of the group, because this member may not know the current members.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 	if c.revision() == envelope.Revision0 {
 		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr}) // revision 0 would decode a Locate as an AskMembers
@@ -124,7 +123,8 @@ func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// Only a leader needs to find an incarnation without a vote. The reply may come from a copy at a former address.
+	// The reply may come from a copy of the peer's data directory that runs at a former address. So a member accepts
+	// the reply only from an incarnation whose vote counts. A leader must also find the other incarnations.
 	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
@@ -140,7 +140,7 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
 }
 
-// SetHints replaces the addresses at which members, this one included, have said that they are.
+// SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
 func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
 	c.advance(now)
 	c.addresses.SetHints(hints)
@@ -159,13 +159,14 @@ func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
-		return c.addresses.Choices(id, given.Addr, inUse, known) // the last address to answer wins
+		// If the peer answers at several of these addresses, the address of the latest answer is used.
+		return c.addresses.Choices(id, given.Addr, inUse, known)
 	}
 	return addresses.Routes(choices(id), choices(c.o.ID))
 }
 
-// search looks for the peers that this member needs and does not reach: a leader for its silent
-// followers, a member without a leader for the voters.
+// search tries other addresses for the peers that this member needs but can't reach. A leader searches for its silent
+// followers. A member without a leader searches for the voters.
 func (c *Core) search() {
 	if c.now < c.searchAt || c.revision() == envelope.Revision0 {
 		return
@@ -187,8 +188,9 @@ func (c *Core) lookFor(id raft.PeerID) {
 	}
 }
 
-// noteLeaderAddr stores the address that a leader includes in heartbeats when it gets no replies. If replies
-// currently go elsewhere, a copy of the leader may have answered there, so the search is repeated.
+// noteLeaderAddr stores the address that a leader includes in its heartbeats when it gets no replies. If this member
+// sends its replies to a different address, a copy of the leader may be running there. In that case the member
+// searches for the leader again.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
 	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
@@ -240,9 +242,9 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresse
 	}
 }
 
-// confirmOldMove handles the reply to a Locate from a peer of protocol revision 0. Such a peer replies to the address
-// that it already knows, so the reply can't confirm a new address for this leader. That is accepted only if it is
-// Options.Addr.
+// confirmOldMove handles the reply to a Locate from a peer of protocol revision 0. Such a peer always replies to the
+// address that it already knows, so its reply can't confirm a new address for this leader. The leader's new address is
+// therefore accepted only if it equals Options.Addr.
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)

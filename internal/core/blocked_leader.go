@@ -28,7 +28,7 @@ const unobservedLink = 1 << 20
 type blockage struct {
 	// lost is set if this member was blocked when its last leadership ended.
 	lost bool
-	// commit is the commit index when that leadership ended.
+	// commit is the commit index at the end of this member's last leadership.
 	commit raft.Index
 	// patience lengthens the time without progress after which this member counts as blocked.
 	patience backoff

@@ -28,18 +28,18 @@ const (
 	// maxOutruns is how often compaction may overtake a new voter before the membership change fails. The second
 	// install may be faster than the first, because it reuses files.
 	maxOutruns = 2
-	// largeEntryBytes is the size of a chunk of a snapshot. If a smaller entry does not get through, a
-	// snapshot would not either.
+	// largeEntryBytes is the size above which an entry counts as large. It equals the size of a snapshot chunk: if a
+	// smaller entry can't be delivered, a snapshot can't be delivered either.
 	largeEntryBytes = 1 << 20
-	// maxLargeSends is how often a large entry is sent before the peer's limit is taken to be lower
-	// than this member's. Entries are only sent again after the peer has said that it lacks them.
+	// maxLargeSends is how often the leader sends a large entry before it assumes that the peer has a lower message
+	// size limit. The leader resends entries only after the peer has reported that it lacks them.
 	maxLargeSends = 4
 )
 
 // catchUp is what a leader knows of how a peer catches up, beyond its [replicator.Progress].
 type catchUp struct {
 	// probeBase is added to the peer's probe numbers, which restart at 1 with every new Progress. Otherwise a late
-	// reply from before the peer was re-added could pass for a new one.
+	// reply from before the peer was re-added could be mistaken for the reply to a new probe.
 	probeBase uint32
 
 	// roundEnd is the index that ends the current catch-up round.

@@ -23,7 +23,7 @@ import (
 // or written only when its readers understand it. A peer may be downgraded at any restart. So only its latest message
 // counts, and only for a while: a silent peer is addressed in revision 0, which every release reads.
 
-// peerRevision is the newest revision of the protocol that a peer has last said it understands.
+// peerRevision records the newest protocol revision that a peer understands, according to its last message.
 type peerRevision struct {
 	id          raft.PeerID
 	understands envelope.Revision
@@ -79,12 +79,13 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 // noteRevision records the protocol revision that the sender of m understands.
 func (c *Core) noteRevision(m *raft.Message) {
 	if c.revision() == envelope.Revision0 {
-		m.Envelope = envelope.Envelope{} // revision 0 would not have decoded the envelope
+		m.Envelope = envelope.Envelope{} // behave like a revision 0 release, which ignores the envelope
 	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
 		if m.Envelope.Revision == envelope.Revision0 {
-			return // in revision 0 these messages have no flag for the sender's revision
+			// In revision 0, these messages don't show which revision their sender understands.
+			return
 		}
 	}
 	said := peerRevision{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
@@ -92,7 +93,7 @@ func (c *Core) noteRevision(m *raft.Message) {
 		*s = said
 		return
 	}
-	// Keep a record for every member, and for as many peers that are being added or removed.
+	// The limit allows one record for every member, and as many again for peers that are being added or removed.
 	if c.revisions = slices.DeleteFunc(c.revisions, c.expired); len(c.revisions) < 2*raft.MaxMembers {
 		c.revisions = append(c.revisions, said)
 	}
@@ -119,8 +120,8 @@ func addressID(conf *raft.Configuration) raft.PeerID {
 	return ""
 }
 
-// checkIDs refuses a group's first id that looks like an address, while some member may be unable
-// to decode it.
+// checkIDs returns an error if a change adds the group's first ID that looks like an address, and some member may be
+// too old to decode such an ID.
 func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	id := addressID(to)
 	if id == "" || addressID(from) != "" {

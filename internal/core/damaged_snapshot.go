@@ -31,8 +31,8 @@ func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
 // suppliesState reports whether a snapshot up to i has the state that this member lacks.
 func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
 
-// start returns the snapshot that the log follows: the usable one or, if the log begins later, the
-// damaged one, of which the last entry and the configuration are still known.
+// start returns the snapshot that the log follows. Normally that is the snapshot in usable. If the log begins after
+// that snapshot, start describes the damaged snapshot instead, whose last entry and configuration are still known.
 func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
 	if s.Base.Index <= usable.Last.Index {
 		return usable
@@ -47,7 +47,7 @@ func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.Sna
 	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
 }
 
-// errStateLost is for a member that no other member can help.
+// errStateLost returns the error for a group's only voter that has lost its state, which no other member can restore.
 func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 	what, repair := "the newest snapshot", "the snapshot back from a copy of the directory"
 	if damaged.Mark {
@@ -89,10 +89,10 @@ func (c *Core) saveAgain() {
 	}
 }
 
-// A lost configuration. The configuration at the base of the log is stored only in snapshots. If
-// not even the manifest of one that reaches the base can be read, the member is left with an older
-// configuration, or none. That still tells it which group it is of, and whom to ask. But it must
-// not count votes by it: a majority of former voters may be a minority of the present ones (§6).
+// A lost configuration. The configuration at the base of the log is stored only in snapshots. If no snapshot that
+// reaches the base has a readable manifest, the member is left with an older configuration, or none. An older
+// configuration still identifies the group, and names peers to ask. But the member must not use it to count votes: a
+// majority of former voters may be a minority of the present ones (§6).
 //
 // So the member does not campaign until it learns its configuration again: from a later entry, from the leader's
 // snapshot, or from a voter whose last entry is in this member's log. The last source suffices whenever the member
@@ -117,9 +117,9 @@ func (c *Core) askForConfiguration(candidate raft.PeerID) {
 	}
 }
 
-// learnConfiguration restores the lost configuration from a peer whose last entry is in this log, or is its base. The
-// two logs match up to that entry (§5.3), and this log has no later configuration. It reports whether it restored the
-// configuration.
+// learnConfiguration restores this member's lost configuration from a peer's, and reports whether it did. The peer's
+// last entry must be in this member's log, or be the base of that log. Then the two logs match up to that entry
+// (§5.3), and this member's log has no later configuration.
 func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
 	term, ok := c.tail.TermAt(b.Last.Index)
 	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||

@@ -169,7 +169,8 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	if id == c.o.ID {
 		switch {
 		case listed != 0 && !sameDataDir(c.incarnation(), listed):
-			return 0 // this member leads under the previous configuration; see electable
+			// This member may lead only because the previous configuration lists it; see electable.
+			return 0
 		case !c.incarnationDurable():
 			return listed
 		}
@@ -184,7 +185,9 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	case message.Succeeds(p.Incarnation, listed):
 		return p.Incarnation
 	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
-		return listed // the new incarnation may come from a late message, or from a second process with this ID
+		// It is too early to trust the new incarnation, which may come from a late message or from a second process
+		// with the same ID.
+		return listed
 	case listed == 0 && c.caughtUp(p):
 		return p.Incarnation
 	}
@@ -217,9 +220,9 @@ func checkRelisted(before, next *raft.Configuration) {
 	}
 }
 
-// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no quorum without it.
-// Nobody could commit a new incarnation, so the group would be stuck. This is safe, because every commit and election
-// still needs a voter that has lost nothing.
+// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no quorum without that
+// follower. Otherwise the group would be stuck, because it could not commit a new incarnation for the follower. This
+// is safe, because every commit and every election still needs a voter that has lost nothing.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
 	fixed := c.o.Foreign || c.portable()
@@ -239,10 +242,10 @@ func (c *Core) waiveRenewal(p *follower) {
 //  3. The leader lists the successor, and drops the mark. The other copy now counts as a replaced
 //     disk.
 //
-// A successor counts wherever its predecessor is listed ([raft.Configuration.Counts]), so the
-// member has its vote at every moment, whoever fails in between. It is the same server, with the
-// log up to the move, so step 3 needs no configuration that lists neither number. The mark stays
-// until then, for a member that is down, and for a learner until it is a voter.
+// A successor counts wherever its predecessor is listed ([raft.Configuration.Counts]), so the member keeps its vote
+// throughout, whichever member fails in between. The successor is the same server, and has the log up to the move. So
+// step 3 can replace the old incarnation directly, without first unlisting it. The mark stays until step 3, which
+// waits while the member is down or is still a learner.
 
 // noteMoves marks, in the next configuration, the members that have changed address and have not yet derived a new
 // incarnation.
@@ -267,8 +270,9 @@ func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove derives a new incarnation for this member once its change of address is committed. The incarnation
-// never gets two steps ahead of a committed configuration, in which it would then not count.
+// renewAfterMove derives a new incarnation for this member once its change of address is committed. It derives one
+// only from the incarnation that the committed configuration lists, because the successor of a successor would not
+// count in that configuration.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&

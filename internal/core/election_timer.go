@@ -87,10 +87,11 @@ func (c *Core) tickElection() {
 	switch changed := c.follows() && c.detector.tick(c.now); {
 	case !changed:
 	case c.detector.state == lost:
-		// Count the wait for higher priorities from a moment that is the same on all followers.
+		// Set the start of the wait for voters of higher priority. The time is based on the leader's last message, so
+		// it is about the same on all followers.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
-	case c.candidacy.reason != leaderBlocked: // with a blocked leader, this member already requests pre-votes
+	case c.candidacy.reason != leaderBlocked: // if the leader is blocked, this member is already requesting pre-votes
 		// Give the other followers one slot to suspect the leader too, or they would refuse the first candidate.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
 	}
@@ -103,7 +104,7 @@ func (c *Core) tickElection() {
 func (c *Core) candidacyDue() {
 	k, ask := &c.candidacy, false
 	switch {
-	case k.reason == leaderInvites: // the leader has abandoned the transfer by now
+	case k.reason == leaderInvites: // the transfer that invited this member has timed out
 		c.dropCandidacy()
 	case c.leaseForbidsVote(c.term()+1, k.released):
 		c.plan(k.reason, c.promise.until+c.electionDelay())
@@ -111,12 +112,14 @@ func (c *Core) candidacyDue() {
 		ask = c.tryBecomePreCandidate()
 	case k.reason == leaderBlocked:
 		f := c.fitness()
-		ask = f == fit || f == readOnly // otherwise this member would lead no better
+		// A member that is stalled or replaying its log would lead no better than the blocked leader.
+		ask = f == fit || f == readOnly
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
 		f, age := c.fitness(), c.now-k.since // a lower fitness is better
 		ask = f == fit || f < stalled && (age >= c.times.headStart || c.o.Witness)
-		c.plan(k.reason, c.now+max(c.allSlots(), age/2)) // other voters may suspect the leader later
+		// Schedule another attempt, because the other voters may not suspect the leader yet.
+		c.plan(k.reason, c.now+max(c.allSlots(), age/2))
 	}
 	if ask {
 		c.requestPreVotes()
@@ -127,7 +130,7 @@ func (c *Core) candidacyDue() {
 // should request pre-votes now. In a bootstrap election it may instead campaign on the last round's pre-votes.
 func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
-		// This member may not lead, so it tries to get another member to; see interim_leader.go and quiescence.go.
+		// This member may not lead, so it prompts other members to lead; see interim_leader.go and quiescence.go.
 		c.askForInterimLeader()
 		c.requestHeartbeats()
 		c.setRole(Follower, "", nil)
@@ -136,8 +139,8 @@ func (c *Core) tryBecomePreCandidate() bool {
 		return false
 	}
 	if c.tail.Seq() > c.tail.WrittenSeq() {
-		// A campaign starts with a write, so a member whose disk is busy can't win one now. To ask for
-		// pre-votes again would cancel the very campaign that waits for the disk.
+		// A campaign starts with a write, so a member whose disk is busy can't win now. Also, an earlier campaign may
+		// be waiting for the disk, and a new round of pre-votes would cancel that campaign.
 		c.plan(noLeader, c.now+c.o.HeartbeatInterval)
 		return false
 	}
@@ -154,7 +157,8 @@ func (c *Core) tryBecomePreCandidate() bool {
 	if c.role != PreCandidate {
 		c.ballot.Reset()
 	}
-	c.ballot, c.previousBallot = c.previousBallot, c.ballot // founding.go reports who has not agreed
+	// Keep the last round's answers, from which founding.go reports the voters that have not granted a pre-vote.
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot
 	c.setRole(PreCandidate, "", nil)
 	c.restartElectionTimer()
 	return true
@@ -183,15 +187,16 @@ func (c *Core) replanFor(former raft.PeerID) {
 		c.dropCandidacy()
 	case former == c.o.ID:
 		c.restartElectionTimer()
-	case former != "": // only a leader or a granted vote restarts the election timer (§5.2)
+	case former != "": // keep the old deadline: only a leader's message or a granted vote restarts the timer (§5.2)
 		c.plan(noLeader, c.detector.lostAt)
 	}
 }
 
 // hearLeader restarts the election timer after a message from the leader. entries is true for an AppendEntries.
 //
-// Only a heartbeat clears c.leaderless. Occasional entries don't prove that the leader is healthy: if its heartbeats
-// are lost, this member does not learn that the leader is blocked, and may be the only one that can replace it.
+// Only a heartbeat clears c.leaderless. Occasional entries don't prove that the leader is healthy: if the heartbeats
+// are lost, this member can't learn that the leader is blocked. This member may still be the only voter that can
+// replace the leader.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
@@ -235,7 +240,8 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	case round < c.support.round: // a stale heartbeat; in a Host, the leader may be asleep by now and send no correction
+	// Ignore a stale heartbeat. In a Host, the leader may be asleep by now, so no later heartbeat would correct it.
+	case round < c.support.round:
 	case !blocked:
 		c.dropCandidacy()
 	case c.likelyBlocked():

@@ -68,7 +68,7 @@ const (
 	silentHeartbeats = 3
 	// roundTripMargin covers the retransmission of a lost packet.
 	roundTripMargin = 3
-	// latenessMargin is how much longer than the worst recent pause the next one may be.
+	// latenessMargin multiplies the worst recent lateness of a heartbeat, because the next pause may be longer.
 	latenessMargin = 4
 )
 
@@ -93,8 +93,8 @@ func (d *detector) watch(leader raft.PeerID) {
 	d.hostLive = false
 }
 
-// suspend stops the detector while the leader's Host is live. If the leader's term ends now, an
-// election is due at lostAt.
+// suspend stops the detector while the leader's Host is live. lostAt is when an election would be due if the leader's
+// term ended now.
 func (d *detector) suspend(lostAt time.Duration) {
 	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
@@ -179,7 +179,8 @@ func (d *detector) tick(now time.Duration) bool {
 	return true
 }
 
-// peak is the highest of recent samples. It rises at once, and is halved with each halfLife.
+// peak is a decaying maximum of samples. A higher sample raises the value at once, and the value halves every
+// halfLife.
 type peak struct{ halfLife, value, since time.Duration }
 
 func (p *peak) at(now time.Duration) time.Duration {
@@ -195,10 +196,10 @@ func (p *peak) note(now, sample time.Duration) {
 	}
 }
 
-// Announcing the heartbeat timing. A follower can judge its leader's silence only if it knows what to expect. So each
-// heartbeat carries the heartbeat interval, that follower's round-trip time, and how late recent heartbeats were. The
-// leader knows the lateness best: it sees its own timer fire late, and only the leader is sure to hear from a
-// predecessor that a false alarm deposed.
+// Announcing the heartbeat timing. A follower can judge its leader's silence only if it knows when heartbeats are due.
+// So each heartbeat carries the heartbeat interval, that follower's round-trip time, and how late recent heartbeats
+// were. The leader knows the lateness best, because it sees its own timer fire late. Also, if a false alarm deposed
+// the previous leader, only the new leader is sure to hear from that member.
 
 // pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
@@ -223,7 +224,8 @@ type replies struct {
 // measureReply records a peer's reply to a round, whose number is the time when it began.
 func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r := &p.replies
-	if b.Round > p.AnsweredRound { // a repeated heartbeat was sent after its round began, so it gives no sample
+	// Sample the round trip only from the first reply to a round. A repeated heartbeat was sent after its round began.
+	if b.Round > p.AnsweredRound {
 		r.lastAt, r.roundTrip.halfLife = c.now, c.times.roundTrip
 		r.roundTrip.note(c.now, min(c.now-time.Duration(b.Round), c.o.ElectionTimeout))
 	}
@@ -247,9 +249,9 @@ func (c *Core) drawTimeout() time.Duration {
 	return timeout + c.jitter(timeout)
 }
 
-// firstElectionDelay returns how long a member waits after its start before it asks for pre-votes:
-// hardly at all, so that a group that was down elects a leader as soon as a majority is up. If
-// there is a leader, the others refuse.
+// firstElectionDelay returns how long a member waits after its start before it requests pre-votes. The delay is
+// usually very short, so that a group that was down elects a leader as soon as a majority is up. If the group has a
+// leader already, the other voters refuse the pre-vote.
 func (c *Core) firstElectionDelay() time.Duration {
 	switch {
 	case c.alone():
@@ -348,9 +350,10 @@ func (c *Core) mayPreempt(rival raft.PeerID) bool {
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member is about to campaign, and is better than the sender of r, which has the same
-// log. A member that has already paused for another candidate does not go first, because it would split the vote with
-// that candidate. It still asks early if the sender has a shorter log, and so can't win.
+// goesFirst reports whether this member should campaign before the sender of r. That requires that this member is
+// about to campaign, has the same log as the sender, and has a better rank. A member that has already paused for
+// another candidate does not go first, because it would split the vote with that candidate. Such a member still
+// requests pre-votes early if the sender can't win because its log is shorter.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&

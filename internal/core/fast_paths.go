@@ -44,7 +44,7 @@ func (c *Core) planAnnouncement() {
 	}
 }
 
-// announceCommit tells followers the commit index, unless entries have done so.
+// announceCommit sends the commit index to the followers that have not received it in an AppendEntries.
 func (c *Core) announceCommit() {
 	l, commit := c.leading, c.box.Commit()
 	if l.announce.commit != 0 && l.deferral.pause >= sparseAfter && commit == c.tail.Last().Index &&
@@ -64,8 +64,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// In protocol revision 0, as in other libraries, the announced index never exceeds the follower's match
-		// index.
+		// A peer of protocol revision 0, like a member of another library, must never be sent a commit index above its
+		// match index.
 		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
@@ -75,8 +75,9 @@ func (c *Core) announceCommit() {
 	}
 }
 
-// announceAtOnce sends the commit index to the followers that were sent its entry. Once is enough, because a member
-// of a Host remembers a commit index that overtakes the entries.
+// announceAtOnce sends the commit index to the followers that were already sent the entry at that index. The message
+// is not repeated after they acknowledge the entry, because a member in a Host remembers a commit index that arrives
+// before the entries.
 func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
@@ -95,7 +96,9 @@ func (c *Core) announceAtOnce() {
 
 const (
 	quickRound = 500 * time.Microsecond
-	skipFor    = 2 * quickRound // the extra latency of one read when a member of that quorum fails
+	// skipFor is how long a read round waits before it includes the voters that it skipped. It is the extra latency of
+	// one read when a voter that was asked fails.
+	skipFor = 2 * quickRound
 )
 
 // bareQuorum lists the voters that a round for reads leaves out, because the last one did not need
@@ -164,7 +167,8 @@ type Shortcuts struct {
 	// WrittenWaits is set if [Core.Written] can be postponed, because it would cause no output and move no deadline
 	// forward.
 	WrittenWaits bool
-	// AppliedWaits is set if [Core.Applied] can be postponed for the same reason.
+	// AppliedWaits is set if [Core.Applied] can be postponed, because it would cause no output and move no deadline
+	// forward.
 	AppliedWaits bool
 }
 
@@ -174,9 +178,10 @@ const maxWaitingBytes = 4 << 10
 
 // TakeWithShortcuts is [Core.Take]. It also returns shortcuts, which hold until the next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
-	wasSteady := c.steady() // a transfer or change that ends during Take may have delayed more work
+	// Check the state before Take too. A transfer or membership change that ends during Take may leave delayed work.
+	wasSteady := c.steady()
 	found = c.Take(o)
-	// A heartbeat round may begin late in Take, after the point where its metadata review would have run.
+	// Check reviewDue, because Take may begin a heartbeat round too late to run the round's metadata review.
 	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Shortcuts{}
 	}
@@ -204,8 +209,8 @@ func (c *Core) steady() bool {
 	return l.forwarded.Idle() && c.box.OwnTermCommitted() && !c.busyLeading()
 }
 
-// writtenWaits reports whether a leader's own write can commit nothing until a follower replies. That reply will
-// cause a turn anyway.
+// writtenWaits reports whether a leader can postpone [Core.Written], because its own write commits nothing until a
+// follower replies. The follower's reply will cause a turn anyway.
 func (c *Core) writtenWaits() bool {
 	commit := c.box.Commit()
 	if c.leading == nil || len(c.configuration().Voters) < 2 || len(c.heldMessages) > 0 ||
@@ -275,8 +280,8 @@ func (c *Core) EvictUnneeded() (bytes int) {
 	return c.tail.CachedBytes() + entryOverhead*cached + c.applyingBytes
 }
 
-// EvictCommitted removes all committed entries from the cache, as far as they are durable. They are
-// read again when they are needed.
+// EvictCommitted removes the entries that are both committed and durable from the cache. They are read from the disk
+// again when they are needed.
 func (c *Core) EvictCommitted() { c.tail.Evict(c.box.Commit()) }
 
 // SetMaxApplyBytes changes Options.MaxApplyBytes. A higher one takes effect with the next Take.

@@ -66,7 +66,7 @@ func (c *Core) electable() bool {
 		return false
 	case c.stateless() && !interim:
 		return false
-	case interim && c.blocksFounding(): // the only case in which its own vote need not count
+	case interim && c.blocksFounding(): // only in this case may a member campaign although its own vote does not count
 		return true
 	}
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
@@ -140,7 +140,9 @@ func (c *Core) challengeLeader() {
 	if unconfirmed || c.leaseForbidsVote(c.term()+1, k.released) {
 		return
 	}
-	if k.reason == leaderBlocked { // don't transfer leadership straight back to the blocked leader
+	// Record the blocked leader as the last transfer target, so that leadership is not transferred straight back to
+	// it.
+	if k.reason == leaderBlocked {
 		c.autoTransfer.to, c.autoTransfer.ledAt = c.leader, c.now
 	}
 	c.setRole(PreCandidate, "", nil)
@@ -174,9 +176,10 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.recordReply(from, b)
 	case !expectsPreVotes || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.follows():
-		// The reply is stale. This member follows a leader, which would not contact a removed member.
+		// The report of this member's removal is stale, because a leader would not contact a removed member.
 	case b.Removed && c.recoveredWithout() == from:
-		// Continue the round, to find out whether the members that the recovery excluded have a majority.
+		// A forced recovery has excluded this member. Continue the round of pre-votes, to find out whether the
+		// excluded members have a majority.
 		c.leaderless.removed = true
 	case b.Removed:
 		// From now on this member requests pre-votes only every times.removedPause, until a leader contacts it. It
@@ -185,7 +188,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.setRole(Follower, "", nil)
 		c.restartElectionTimer()
 	case c.isLeaderlessNeverLeader():
-		// This member asked only to find out which voters are up; see interim_leader.go.
+		// This member requested pre-votes only to find out which voters are up; see interim_leader.go.
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()

@@ -170,7 +170,9 @@ func (c *Core) settlePending() {
 		done++
 	}
 	l.pending = append(l.pending[:0], l.pending[done:]...)
-	if done > 0 || len(l.pending) == 0 { // forwarded batches also wait for a new group's first commit
+	// Retry the waiting batches even if no bytes were released, because they may have waited for a new group's first
+	// commit.
+	if done > 0 || len(l.pending) == 0 {
 		c.takeWaiting()
 	}
 }
@@ -250,7 +252,8 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 		return
 	}
 	if p.State == replicator.Probe && c.fillsMessage(entries) {
-		entries = nil // a probe needs space for its envelope; see withholdsLife
+		// The entries would leave no space for the envelope, which a probe must carry; see withholdsLife.
+		entries = nil
 	}
 	prev := raft.LogID{Index: p.Next - 1}
 	term, ok := c.tail.TermAt(prev.Index)
@@ -365,8 +368,8 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		return
 	}
 	if c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0 {
-		// A rejection would make the leader resend the entries at once. The next heartbeat reply tells it that there
-		// is no space.
+		// Don't reply, because a rejection would make the leader resend the entries at once. The next heartbeat reply
+		// tells the leader that this member has no space.
 		return
 	}
 	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
@@ -487,8 +490,9 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 		c.becomeFollower(c.term(), leader, nil)
 	}
 	if c.tail.HardState().Vote == "" {
-		// Record following as a vote. This member must not help a second candidate of the term, even after a restart,
-		// or if another member's vote was lost with its disk.
+		// Record a vote for the leader, so that this member never votes for a second candidate in this term, even
+		// after a restart. Such a vote could elect a second leader if another member has lost its own vote with its
+		// disk.
 		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
 		c.termSeq = c.tail.Seq()
 	}
@@ -506,15 +510,16 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 	if b.Reject {
 		base := p.catchUp.probeBase
-		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // an older record's probe number becomes 0
+		// Subtracting base turns the number of a probe that was sent for an earlier Progress of this peer into 0.
+		news := p.Rejected(b.Prev, max(b.Probe, base)-base)
 		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
 			c.sendHeartbeat(p) // tell the follower that it was rolled back
 			return
 		}
 		if news && b.Hint.Index < b.Prev {
 			// The follower's log does not match above Hint. The leader's log can't match above its newest entry whose
-			// term is at most the hint's. So both sides skip whole terms. Below the log's first entry there is
-			// nothing to compare, and the follower needs a snapshot.
+			// term is at most the hint's. So both sides skip whole terms. If the match lies before the leader's first
+			// entry, the follower needs a snapshot.
 			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 			p.Retreat(min(agreed, b.Hint.Index) + 1)
 			c.noteRejection(p, b.Hint.Index)
@@ -625,11 +630,12 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
-		return // a reply to an older round may predate the loss of the follower's disk
+		// Ignore the reply. If it is for an older round, the follower may have lost its disk since sending it.
+		return
 	}
 	c.beforeHeartbeatReply(p, b)
-	// Accept only a higher match index. An unchanged one does not answer a probe, which may still be queued behind
-	// entries.
+	// Accept only a higher match index. An unchanged index must not count as the answer to a probe, because the probe
+	// may still be queued behind entries.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()
 	}
@@ -671,7 +677,8 @@ func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 }
 
 // lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It uses the arrival times of the
-// replies, which are late under overload but keep coming. No read or lease may therefore depend on it.
+// replies, because under overload replies are late but keep arriving. A late reply does not prove current leadership,
+// so no read or lease may depend on the result.
 func (c *Core) lastQuorumAt() time.Duration {
 	if c.alone() {
 		return c.now

@@ -76,7 +76,8 @@ func (c *Core) answerOldTerm(m *raft.Message) {
 	}
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.Relay:
-		// Reply with only the term, because the sender may have become the leader of this term since.
+		// Send a reply that carries only the term. The sender may have become the leader of the current term since it
+		// sent m, and must not take the reply as an answer from that term.
 		c.send(m.From, &message.HeartbeatReply{})
 	}
 }
@@ -151,7 +152,8 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 func (c *Core) Take(o *Output) bool {
 	wasTransferring := c.transferring()
 	c.flush()
-	resumes := wasTransferring && !c.transferring() // the next Take does the work that the transfer delayed
+	// If flush has ended a transfer, another Take is needed for the work that the transfer delayed.
+	resumes := wasTransferring && !c.transferring()
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
 		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
@@ -302,8 +304,8 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 		c.send(to, body)
 		return
 	}
-	// A peer may retry many times while the disk hangs, and its requests may arrive in any order. Queue each answer
-	// only once.
+	// A peer may retry many times while the disk hangs, and its requests may arrive in any order. Drop redundant
+	// replies, so that they don't pile up in the queue.
 	for n := len(c.heldMessages); n > 0; n-- {
 		switch old := &c.heldMessages[n-1]; {
 		case old.msg.To != to:
@@ -318,8 +320,8 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 	}})
 }
 
-// replaces reports whether body makes old redundant, assuming that both wait for the same write. Of two acceptances,
-// the one with the higher match index replaces the other.
+// replaces reports whether the message body makes the message old redundant, assuming that both wait for the same
+// write. For example, a successful AppendEntriesReply replaces one with a lower match index.
 func replaces(old, body raft.Body) bool {
 	switch now := body.(type) {
 	case *message.AppendEntriesReply:
@@ -355,7 +357,8 @@ func (c *Core) releaseMessages() {
 				"a vote that is sent is the one on disk", uint64(p.msg.Term))
 		}
 		if _, ok := p.msg.Body.(*message.RequestVote); ok {
-			c.restartElectionTimer() // the voters' time to answer starts now
+			// The vote request is sent only now, so give the voters a full election timeout to answer.
+			c.restartElectionTimer()
 		}
 		c.emit(p.msg)
 		done++

@@ -93,7 +93,7 @@ type inflightWrite struct {
 	bytes int64 // total size of the write's entries
 }
 
-// span is a series of entries that ends with last.
+// span is a run of consecutive entries. It records the last entry's index and the total size.
 type span struct {
 	last  raft.Index
 	bytes int
@@ -122,7 +122,8 @@ func New(
 	}
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
-	o.DurableState = o.DurableState || o.Witness // a snapshot ahead of the log would reset the log
+	// A witness, too, is given only durable entries, because a snapshot ahead of its log would reset the log.
+	o.DurableState = o.DurableState || o.Witness
 	c := &Core{
 		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.StartNonce)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
@@ -312,7 +313,8 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 		return
 	}
 	if c.leader != "" && c.leader != leader {
-		c.markOutcomesUnknown() // the old leader may never be heard again
+		// The old leader may never be heard again, so this member may never learn the outcome of its commands.
+		c.markOutcomesUnknown()
 	}
 	if c.role == Candidate {
 		c.dropVoteRequests()

@@ -101,8 +101,8 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
-		// §5.4.1. The second half adds nothing while beforeRecovery equals last, as it does except just
-	// after a forced recovery.
+		// This is the up-to-date check of §5.4.1. The comparison with beforeRecovery matters only just after a forced
+		// recovery. At all other times, beforeRecovery equals v.last.
 	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}
@@ -135,8 +135,8 @@ func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
 	return no
 }
 
-// repeats reports whether r asks again for a vote that this member has already granted, and that still matters. The
-// first reply may have been lost.
+// repeats reports whether r asks again for a vote that this member has already granted, while no other member is known
+// to have won the term. The first reply may have been lost.
 func (v *voteFacts) repeats(r *voteRequest) bool {
 	return !r.pre && r.term == v.term && v.votedFor == r.from &&
 		(v.leader == "" || v.leader == r.from)
@@ -144,7 +144,8 @@ func (v *voteFacts) repeats(r *voteRequest) bool {
 
 // ignores reports whether r is dropped without a reply, and without adopting its term.
 func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
-	// In a bootstrap election, the candidate would take a refusal to mean that the group already exists.
+	// A member with a stalled disk ignores a pre-vote of the bootstrap election instead of refusing it. The candidate
+	// would take a refusal to mean that the group already exists.
 	if r.pre {
 		return no == goesFirst || no == diskStalled && !v.founded
 	}

@@ -79,7 +79,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
 	c.founding = c.newFounding() // the new configuration records no incarnations
-	c.fresh = Fresh{}            // it may refer to lost entries
+	c.fresh = Fresh{}            // the old value may refer to lost entries
 	return nil
 }
 
@@ -93,12 +93,12 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 // The former voters may be unable to elect anybody, for instance because some have no vote. So the reset prevails
 // resetPatience election timeouts after the first refusal.
 
-// resetPatience is for how many election timeouts a longer log may still undo a reset: enough for
-// several elections.
+// resetPatience is the number of election timeouts during which a candidate with a longer log may still undo a forced
+// recovery. It allows for several elections.
 const resetPatience = 10
 
-// lastBeforeRecovery returns the last entry of the log, leaving out forced recoveries that may
-// still be undone. Without one it is simply the last entry.
+// lastBeforeRecovery returns the last entry of the log, ignoring the entries of forced recoveries that may still be
+// undone.
 func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
@@ -110,7 +110,7 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 		former = c.tail.ConfigurationAt(i)
 	}
 	term, ok := c.tail.TermAt(i)
-	imported := last.Term == term+1 // unlike an import, a reset skips terms
+	imported := last.Term == term+1 // an import uses the very next term, whereas a forced recovery skips terms
 	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
 		return last
 	}
@@ -122,11 +122,11 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 // group names that entry, and every message carries its term:
 //
 //   - The recovered group accepts no unknown peer that does not know of the recovery.
-//   - Once the entry is committed, it tells such a peer of it when that leads or campaigns.
-//   - A member that is told, and lacks the entry, stops for good when it would lead: it takes an
-//     incarnation that no configuration lists, and from then on takes no part in the protocol. So
-//     its log stays as it is, also after a restart. The first to stop has all that its side has
-//     committed. It still grants pre-votes, which elect nobody, but let the others stop, too.
+//   - Once the entry is committed, the recovered group reports the recovery to any such peer that leads or campaigns.
+//   - A member that receives the report, and lacks the entry, stops for good when it would lead: it takes an
+//     incarnation that no configuration lists, and from then on takes no part in the protocol. So its log stays as it
+//     is, also after a restart. The first member to stop has every entry that the excluded members have committed. A
+//     stopped member still grants pre-votes, which elect nobody, but let the others stop, too.
 //
 // A member believes such a report only from a voter, and only if a quorum of the other voters backs this member. That
 // quorum shows that its configuration is current, so a removed member can't stop anybody.
@@ -146,7 +146,8 @@ type recoveryNews struct {
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
 // predatesRecovery reports whether this member's group went through a forced recovery that a peer does not claim to
-// know of. A member of an earlier release never claims that, so a known voter must confirm it.
+// know of. A peer of an earlier release never makes that claim, so a known voter must confirm that the peer is a
+// voter.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
@@ -154,8 +155,8 @@ func (c *Core) predatesRecovery(id raft.PeerID) bool {
 }
 
 // leftOutOfOldRecovery reports whether a peer was excluded by a forced recovery that the configuration does not
-// record, because an earlier release performed it or has led since. Only the log can show that: it has a reset that
-// excludes the peer, and no later configuration includes the peer.
+// record. The record is missing if an earlier release performed the recovery, or has led since. So the function
+// searches the log for a forced recovery after the last configuration that includes the peer.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -166,7 +167,8 @@ func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	return last != nil && last.Founded() && c.newestConfiguration(follows) != nil
 }
 
-// tellRecovery tells a leader or a candidate of a recovery that it may have missed.
+// tellRecovery reports this group's last forced recovery to the sender of m, if the sender is a leader or candidate
+// that may have missed the recovery.
 func (c *Core) tellRecovery(m *raft.Message) {
 	switch m.Body.(type) {
 	case *message.Heartbeat, *message.RequestVote:
@@ -219,8 +221,8 @@ func (c *Core) leftOutBy() raft.PeerID {
 }
 
 // stopIfLeftOutOfRecovery reports whether this member has missed a forced recovery, although a quorum of its old
-// voters would let it lead. If so, it stops the member for good. A candidate that the recovered group includes is
-// only kept from winning, because its vote may be needed there.
+// voters would let it lead. If so, it stops the member permanently. A candidate that belongs to the recovered group is
+// not stopped, because that group may need its vote. It is only kept from winning.
 func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }

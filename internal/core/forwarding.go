@@ -108,7 +108,8 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	window := c.o.Replication.WindowBytes
 	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
 	case errors.Is(err, forward.ErrTooManySenders):
-		if c.now >= c.outsiderTermAt { // rate-limit this, because a faulty learner could invent senders
+		// Rate-limit stepping down, because a faulty learner could invent senders to force elections.
+		if c.now >= c.outsiderTermAt {
 			c.outsiderTermAt = c.now + c.times.outsiderTerm
 			c.becomeFollower(c.term(), "", err)
 		}
@@ -137,7 +138,7 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 		c.leading.transfer.to != "" // during a transfer all commands are refused, and can be retried elsewhere
 }
 
-// appendForwarded is a [forward.Append].
+// appendForwarded appends a follower's batch to the log and sends the reply. It implements [forward.Append].
 func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
 	if !c.roomForBatch(b) {
 		return nil
@@ -246,7 +247,7 @@ func (c *Core) releaseProposals() {
 // Requests to the leader, for batches and for read indexes, are pipelined: see
 // [forward.AfterPause].
 
-// notDue is the time of something that waits for an input, and not for the clock.
+// notDue is the deadline of an action that waits for an input instead of a timer.
 const notDue = never
 
 // repeatTime returns when a request to the leader that is sent now counts as overdue.

@@ -32,8 +32,8 @@ type founding struct {
 	// blank lists the voters whose last grant said that they have no data; see [Core.blank].
 	blank []raft.PeerID
 
-	// goFirst and wentFirst list the candidates that this member paused for, in this round and the previous one. They
-	// may have withheld their replies (fast_failover.go), so they are not reported as missing.
+	// goFirst and wentFirst list the candidates that this member paused for, in this round and the previous one. These
+	// candidates may have withheld their pre-votes (fast_failover.go), so they are not reported as missing.
 	goFirst, wentFirst []raft.PeerID
 }
 
@@ -56,8 +56,8 @@ func (c *Core) majoritySuffices() bool {
 // because a leader replicates that entry too.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
-// foundersAgree reports whether a round of the bootstrap election is won without counting the voters in
-// c.founding.blank, or this member if it is blank too.
+// foundersAgree reports whether a round of the bootstrap election is won without the votes of voters that have no
+// data. Those are the voters in c.founding.blank, and this member if [Core.blank] is true.
 func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
 	conf := c.configuration()
 	return round.Won(conf) && ballotbox.Agreed(conf, func(id raft.PeerID) bool {
@@ -67,14 +67,15 @@ func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
 	})
 }
 
-// endFoundingRound ends a round of pre-votes of the first election, and reports whether it was won
-// without the silent voters.
+// endFoundingRound ends a round of pre-votes in the bootstrap election. It reports whether this member may campaign
+// although some voters have not answered.
 func (c *Core) endFoundingRound() bool {
 	if c.role != PreCandidate || c.founded() {
 		return false
 	}
 	c.founding.wentFirst, c.founding.goFirst = c.founding.goFirst, nil
-	if !c.foundersAgree(&c.ballot) { // the wait for the remaining voters starts only once a majority agrees
+	// The wait for the remaining voters starts only once a majority has granted pre-votes.
+	if !c.foundersAgree(&c.ballot) {
 		c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())
 		return false
 	}
@@ -100,9 +101,10 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	}
 }
 
-// blocksFounding reports whether this voter's log ends with the first leader's first entry, which does not record
-// this voter's incarnation. If nobody else has stored that entry, this member refuses every bootstrap election, and
-// must campaign itself. Like any candidate, it needs a majority of the recorded incarnations.
+// blocksFounding reports whether this voter's log ends with the first entry of the group's first leader, and that
+// entry does not record this voter's incarnation. This voter then refuses every candidate of a bootstrap election. So
+// if no other voter has stored the entry, this voter must campaign itself. Like any candidate, it needs a majority of
+// the recorded incarnations.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
@@ -173,9 +175,9 @@ func (c *Core) delaysCommands() bool {
 
 // Handling a member that was started to bootstrap a group that already exists.
 
-// loneFounderWait returns how long a sole voter waits after its start. If it is about to bootstrap, it may have done
-// so before and then lost its disk. The group may have more members by now, so their leader gets time to make
-// contact.
+// loneFounderWait returns how long a sole voter waits after its start before it campaigns. A voter that is about to
+// bootstrap may have bootstrapped the group before, and then lost its disk. That group may have more members by now,
+// so the wait gives its leader time to contact this voter.
 func (c *Core) loneFounderWait() time.Duration {
 	if c.founded() && !c.foundsPortable() {
 		return 0
@@ -212,18 +214,18 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	return true
 }
 
-// loneFounder reports whether this member bootstrapped its group alone, and is still the only voter. Nobody could
-// object to that bootstrap, so it may have been a mistake.
+// loneFounder reports whether this member bootstrapped its group alone, and is still the only voter. No other voter
+// could have refused that bootstrap, so it may have been a mistake.
 func (c *Core) loneFounder() bool {
 	conf := c.configuration()
 	return c.life()&lifeBits == lifeFoundedAlone && len(conf.Voters) == 1 && !conf.Joint() &&
 		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
 }
 
-// meetsOldGroup reports whether m, from another group, shows that this member should not have bootstrapped its own:
-// the other group counts it as a member. A leader of protocol revision 0 does not say that, so the same origin is
-// enough. If this member was imported from a backup, only a leader's message counts, because survivors of a lost
-// quorum must not stop the repair.
+// meetsOldGroup reports whether m, which comes from another group, shows that this member should not have bootstrapped
+// its own group. That is the case if the other group counts this member as one of its members. A leader of protocol
+// revision 0 does not send that information, so for a leader the same origin is enough. If this member was imported
+// from a backup, only a leader's message counts, because the survivors of a lost quorum must not stop the repair.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false

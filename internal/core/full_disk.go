@@ -97,8 +97,8 @@ func (r *room) setLeft(left int64) {
 	}
 }
 
-// Room reports how many bytes of entries the store can still take after the last write that
-// [Core.Written] has reported. Until it is called there is no limit.
+// Room tells the core how many more bytes of entries the store can take, as of the last write that was passed to
+// [Core.Written]. Before the first call, the core assumes that there is no limit.
 func (c *Core) Room(now time.Duration, bytes int64) {
 	c.advance(now)
 	c.room.setLeft(bytes)
@@ -155,11 +155,10 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntryRestore || e.Kind == raft.EntrySession
 }
 
-// The backlog: committed entries that can't be compacted yet. Entries leave the log only once they
-// are applied, and covered by a snapshot. If the state machine hangs, or fails to save, they pile
-// up. In a log that many groups share, one group would then fill the disk of all. So there such a
-// member has a bound, beyond which it acts as if its own disk were full: it takes no commands,
-// votes, and hands leadership over.
+// The backlog: committed entries that can't be compacted yet. Entries leave the log only once they are applied, and
+// covered by a snapshot. If the state machine hangs, or fails to save, they pile up. In a log that many groups share,
+// one group would then fill the disk of all. So on a shared log, each member's backlog has a limit. Beyond the limit,
+// the member acts as if its own disk were full: it refuses commands and transfers leadership, but it still votes.
 
 // backlogLimit returns how many bytes of committed entries may wait for the state machine, or for a snapshot in
 // progress. It returns 0 if there is no limit.
@@ -167,7 +166,8 @@ func (c *Core) backlogLimit() int64 {
 	if !c.o.BoundsBacklog || c.o.CatchUpBytes <= 0 {
 		return 0
 	}
-	limit := max(c.o.CatchUpBytes, c.o.MaxPendingBytes) // a healthy leader may have MaxPendingBytes unapplied
+	// Allow at least MaxPendingBytes, because even a healthy leader may have that many bytes of unapplied entries.
+	limit := max(c.o.CatchUpBytes, c.o.MaxPendingBytes)
 	if c.o.CatchUpScales {
 		limit = max(limit, c.snapshot.Bytes, c.installing.Meta.Bytes)
 	}
@@ -206,12 +206,12 @@ func (c *Core) checkBacklog() {
 	c.room.backlogged = over
 	c.room.setLeft(c.room.reported)
 	if over && c.unsavedFrom != 0 && !c.saving {
-		c.saveAgain() // retry the failed snapshot, because no schedule may exist that would
+		c.saveAgain() // retry the failed snapshot now, because periodic snapshots may be off
 	}
 }
 
 // hangsAtBound reports whether backlogLimit is exceeded because the state machine hangs. Installing a snapshot would
-// then only empty the log for more entries to pile up.
+// not help then: it would empty the log, but new entries would pile up again.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }

@@ -91,7 +91,8 @@ func (c *Core) adoptLife() bool {
 	}
 	next := conf.Clone()
 	if next.Life = c.formerLife(); next.Life == 0 {
-		// Hash the incarnations. They are random but rarely change, so most attempts produce the same ID.
+		// Derive the life ID from the voters' incarnations. They are random but rarely change, so repeated attempts to
+		// assign an ID mostly produce the same one.
 		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
 		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
@@ -199,7 +200,8 @@ func (c *Core) onHello(from raft.PeerID) {
 	}
 }
 
-// answerHello sends a heartbeat to a follower that waits for one, and lets its probe be repeated.
+// answerHello sends a heartbeat to a follower that has requested one with a Hello. If the follower is being probed, it
+// also allows the probe to be resent.
 func (c *Core) answerHello(p *follower) {
 	if !p.waits {
 		return
@@ -216,9 +218,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether the sender's life ID differs from the one that this member is bound to. If only one of
-// the two has an ID, they belong to one group in the middle of an upgrade, unless the group with the ID was
-// bootstrapped without the other member.
+// otherLife reports whether the sender's life ID differs from the one that this member is bound to. If only one of the
+// two members has an ID, they normally belong to the same group, which is being upgraded. They belong to different
+// groups only if the group with the ID was bootstrapped without the other member.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.life()
 	switch {
@@ -235,8 +237,9 @@ func (c *Core) otherLife(m *raft.Message) bool {
 	return c.tentativeFrom() == 0
 }
 
-// dropTentativeLife truncates the entries of an uncommitted life ID that the current leader does not share. They may
-// have the same terms and indexes as the leader's entries, so the usual consistency check would miss them.
+// dropTentativeLife truncates the entries that were written under an uncommitted life ID, if m comes from a leader
+// with a different life ID. Those entries may have the same terms and indexes as the leader's, so the usual
+// consistency check would not remove them.
 func (c *Core) dropTentativeLife(m *raft.Message) {
 	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
 		return
@@ -253,25 +256,28 @@ func (c *Core) dropTentativeLife(m *raft.Message) {
 // tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
-		// Refuse explicitly, or the sender and others like it would bootstrap a second group.
+		// Refuse the pre-vote explicitly. Otherwise the sender and other members without data would bootstrap a second
+		// group.
 		c.noteRefusedCandidate(m.From)
 		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
 		if b.Last == firstPeersOnly && c.leader != "" {
-			// The sender's disk was replaced, and it was started with the current peer list. It will follow the
-			// leader.
+			// The sender is a member whose disk was replaced, and that was restarted with the current peer list. It
+			// will follow this group's leader, so don't report a mismatch.
 			return
 		}
 	}
 	if m.Envelope.Tentative && !c.otherOrigin(m) {
-		return // the sender's bootstrap attempt has failed, and it will follow the leader
+		// The sender's attempt to bootstrap has failed. It will follow this group's leader, so don't report a
+		// mismatch.
+		return
 	}
 	c.noteMismatch(m.From)
 	if originOf(m.Body) != 0 && c.understands(m.From, envelope.Revision1) {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
-		// A new incarnation has no vote, so this member never leads again, even after a restart. Its log is left
-		// intact.
+		// Take a new incarnation, which has no vote. This member then never leads again, even after a restart, and its
+		// log stays intact.
 		c.becomeFollower(c.term(), "", errSuperseded)
 		c.renewIncarnation()
 	}
@@ -311,17 +317,19 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 // configuration, as the leader or into a snapshot. A later leader restores the former ID, or picks a new one if its
 // own log no longer has the former. Longer logs then contain two IDs, separated by configurations without one.
 //
-// A member that replayed such a log would adopt the earlier ID, and refuse its own group from then on. It can't make
-// an exception, because after a restart it looks like a member of another group. So a leader never sends entries with
-// an earlier ID. A peer that lacks the entry that ends the earlier ID gets a later snapshot instead.
+// A member that replayed such a log would adopt the earlier ID, and refuse its own group from then on. The member
+// can't make an exception for this case, because after a restart its own state looks like that of a member of another
+// group. So a leader never sends entries with an earlier ID. A peer that lacks the first configuration after those
+// with the earlier ID gets a later snapshot instead.
 //
-// That entry is committed, because a leader adopts an ID only after the configuration without one is committed. A
-// member assumes this at startup, so it can take the snapshot even if it needs that same peer to commit.
+// That configuration is committed, because a leader adopts an ID only after the configuration without one is
+// committed. A member assumes this at startup, so that it can take the snapshot even if it can't commit anything
+// without the peer that waits for the snapshot.
 
 // fromEarlierLife reports whether m may be a delayed message that carries this group's own earlier life ID. Only a
 // group that got its ID in an upgrade can have had an earlier one, and only in earlier terms. If m names its sender's
-// incarnation, that must be the incarnation in the configuration. A member of another group has a different one, and
-// reveals it as soon as it leads or campaigns.
+// incarnation, that must be the incarnation in the configuration. A member of another group has a different
+// incarnation, which it sends as soon as it leads or campaigns.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -374,8 +382,9 @@ func (c *Core) formerLife() uint64 {
 	return 0
 }
 
-// earlierLifeEnd returns the index of the first configuration after those with the previous life ID, or 0 if the log
-// has no previous ID. A leader calls it once, because it never adds a second ID to its own log.
+// earlierLifeEnd returns the index of the first configuration that follows the configurations with the previous life
+// ID. It returns 0 if the log has no previous ID. A leader needs to call it only once, because a leader never adds a
+// second ID to its own log.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

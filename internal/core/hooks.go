@@ -246,7 +246,7 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 		return false
 	}
 	if _, reply := m.Body.(*message.RequestVoteReply); m.Term == 0 && !reply {
-		return false // in term 0 a member can only answer requests for votes
+		return false // the only valid message in term 0 is a reply to a vote request
 	}
 	if !c.authorize(m) {
 		return false
@@ -258,7 +258,7 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 		}
 	case *message.Relay, *message.RelayReply:
 		if c.revision() < envelope.Revision4 {
-			return false // an earlier revision would not have decoded the message
+			return false // behave like an earlier release, which can't decode the message
 		}
 	}
 	c.learnWallClock(m)
@@ -358,7 +358,8 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 // onHeartbeatExtensions handles the fields that extendHeartbeat has added. It returns a reply with
 // the follower's answers to them, for the caller to complete and send.
 func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatReply {
-	// This member's votes may be lost even if its log has caught up since.
+	// Obey the leader's request for a new incarnation even if the log has caught up since the rollback, because the
+	// rollback may also have erased this member's votes.
 	if b.Renew && sameDataDir(c.incarnation(), b.Acked.Incarnation) && !c.o.Foreign {
 		c.renewIncarnation()
 		c.rolledBack = true
@@ -389,8 +390,8 @@ func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteSupport(p, b)
 }
 
-// afterHeartbeatReply handles the rest of a reply, and reports whether it counts for its round. The
-// reply of a rolled-back follower does not: it confirms no read, and promises no lease.
+// afterHeartbeatReply finishes handling a heartbeat reply, and reports whether the reply counts toward its round's
+// quorum. The reply of a rolled-back follower does not count: it confirms no read, and promises no lease.
 func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool {
 	news := b.Lacks && c.voteStatus(p.ID) != mustRenew
 	if b.Lacks {

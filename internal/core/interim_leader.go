@@ -47,10 +47,14 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 }
 
-// mustLeadInterim reports whether this member campaigns although it normally may not lead, because it saw one of the
-// two signs (see the top of this file) long enough ago. A voter that has not campaigned may have just started, and
-// still be waiting for higher priorities. A witness does not wait after the first sign: under load either follower
-// may be ahead, so this is an ordinary failover. A member that has stepped aside lets the others go first.
+// mustLeadInterim reports whether this member should campaign although it normally may not lead. It does so some time
+// after either of two events:
+//
+//   - It has refused a candidate with a shorter log. A witness does not wait after this event, because under load
+//     either follower may be ahead, so this is an ordinary failover. A member that has stepped aside waits longer, so
+//     that the others go first.
+//   - A voter that may lead has kept granting it pre-votes without campaigning. The wait is needed because that voter
+//     may have just started, and still be waiting for voters of higher priority.
 func (c *Core) mustLeadInterim() bool {
 	l, wait := &c.leaderless, c.times.interimLeader
 	if l.steppedAside {
@@ -63,8 +67,8 @@ func (c *Core) mustLeadInterim() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife is how long a granted pre-vote counts as a sign that an interim leader is needed. It outlasts the next
-// election timer, which overload lengthens.
+// grantLife is how long a granted pre-vote counts as a sign that an interim leader is needed. The grant must count
+// until the election timer fires again, so the result includes the timer's extension under overload.
 func (c *Core) grantLife() time.Duration { return c.times.interimLeader + 2*c.timerSlack() }
 
 // lastPriorityDelay is how long the voters of the lowest priority wait for all others.
@@ -82,8 +86,8 @@ func (c *Core) isLeaderlessNeverLeader() bool {
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
-// lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had the time
-// to campaign. The answers elect nobody: see noteIdleVoter.
+// lookForIdleVoters requests pre-votes from the voters that may lead, once each of them has had time to campaign. The
+// replies only show which voters are up, and never start a campaign directly; see noteIdleVoter.
 func (c *Core) lookForIdleVoters() {
 	if !c.isLeaderlessNeverLeader() {
 		return
@@ -123,9 +127,9 @@ func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 
 // askForInterimLeader runs on a voter that may lead, but whose vote does not count because its data directory was
 // replaced. Only a leader can restore its vote, and if all other voters have priority NeverLeader, nobody campaigns.
-// So the voter requests pre-votes with an empty log. Refusing that request makes another voter campaign; see
-// noteRefusedCandidate. A voter that is recorded as diverged does the same, because the others may have a later
-// comparison that clears it.
+// So the voter requests pre-votes with an empty log. Another voter that refuses this request then campaigns as an
+// interim leader; see noteRefusedCandidate. A voter that is recorded as diverged does the same, because the other
+// voters may have a later state comparison that clears its diverged mark.
 func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)

@@ -66,8 +66,8 @@ func (c *Core) leasedRound() uint64 {
 }
 
 // leaseWanted returns the lease duration that the leader requests from its followers, or 0. A leader that wants a
-// successor requests none: while it is blocked, and once a transfer has stopped the leader-only work or has sent
-// TimeoutNow.
+// successor requests no lease. That applies while the leader is blocked. It also applies during a transfer, once the
+// leader has stopped the leader-only work or has sent TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
 	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
@@ -106,11 +106,11 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 	return c.now-t.releasedAt < c.times.endOfWork
 }
 
-// earlierLease is the length of the lease for rounds that began before the election timeout last
-// changed. A reply does not say which length it promises, and a round may be repeated with the new
-// length. So the shortest one counts.
+// earlierLease records the lease length for the heartbeat rounds that began before the election timeout last changed.
+// Such a round may be repeated with the new length, and a reply does not say which length it promises. So the leader
+// assumes the shorter length.
 type earlierLease struct {
-	// round is the last round before the change.
+	// round is the last heartbeat round before the election timeout changed.
 	round  uint64
 	length time.Duration
 }
@@ -120,15 +120,18 @@ type earlierLease struct {
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
-		l.released = max(l.released, l.beforeTimeoutChange.round) // release the rounds whose lease length is about to be overwritten
+		// The record of the previous change is about to be overwritten, so its rounds must no longer count for a
+		// lease.
+		l.released = max(l.released, l.beforeTimeoutChange.round)
 	} else {
 		length = min(length, l.beforeTimeoutChange.length)
 	}
 	l.beforeTimeoutChange = earlierLease{l.round, length}
 }
 
-// roundInterval returns the time until the next heartbeat round. After the timeout was raised, a longer lease promise
-// counts only once it is durable, so a second round must request it before the old lease ends.
+// roundInterval returns the time until the next heartbeat round. The interval is shorter just after the election
+// timeout was raised. A follower's longer lease promise counts only once it is durable, so the leader needs a second
+// round before the old lease ends.
 func (c *Core) roundInterval() time.Duration {
 	f := c.leading.beforeTimeoutChange
 	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
@@ -154,7 +157,7 @@ type leasePromise struct {
 	// preRestartUntil is when a promise from before this member's restart ends at the latest. Its round is unknown,
 	// so it can't be released early.
 	preRestartUntil time.Duration
-	// longestUntil is when the last promise with the full duration in the hard state ends.
+	// longestUntil is the end of the last promise that was as long as the lease duration in the hard state.
 	longestUntil time.Duration
 }
 
@@ -165,9 +168,8 @@ func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	return leasePromise{term: hard.Term, until: until, preRestartUntil: until, longestUntil: until}
 }
 
-// promiseLease promises the lease that a heartbeat asks for, and reports whether the promise is
-// durable, so that it would outlast a restart. If not yet, it is binding all the same, and the
-// leader can count on it from the next round.
+// promiseLease makes the lease promise that a heartbeat asks for, and reports whether the promise is durable. A
+// promise that is not durable yet already binds this member, but the leader can rely on it only from the next round.
 func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	if b.Lease <= 0 || b.Lease > maxLease {
 		return false
@@ -223,9 +225,9 @@ func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 	if released != 0 && p.term+1 < term { // another leader was elected after the one that received the promise
 		return false
 	}
-	// The promise still runs. It does not bind if its own leader has released it: the vote is for the
-	// very next term, the release covers the round of the promise, and no promise from before a
-	// restart, whose round is not known, is left.
+	// The promise has not expired, so it binds unless its leader has released it. A release requires three things. The
+	// vote is for the term right after the promise's. The release covers the promise's round. And any promise from
+	// before a restart has expired, because the round of such a promise is unknown.
 	isReleased := p.term+1 == term && p.round <= released && c.now >= p.preRestartUntil
 	return !isReleased
 }
@@ -235,11 +237,10 @@ func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 // Fresh says how old a member's state may be: everything that was acknowledged anywhere before At
 // is in the log up to Index. Once Index is applied, the state is at most as old as At.
 //
-// A leader knows it from the rounds of heartbeats that a quorum answers. A follower learns it from
-// the answers to its reads, and without asking from heartbeats: each of its replies tells the
-// leader the time on the follower's own clock, and when a quorum has confirmed a round that began
-// after the reply had come, the leader returns that time with its commit index. So no two clocks
-// are compared, and it does not matter how long messages take.
+// A leader updates Fresh whenever a quorum answers a heartbeat round. A follower updates it from read index replies,
+// and also from heartbeats. Each heartbeat reply carries the time on the follower's own clock. The leader waits until
+// a quorum has confirmed a round that began after that reply arrived. Then it returns the follower's time together
+// with its commit index. So no two clocks are compared, and it does not matter how long messages take.
 type Fresh struct {
 	At    time.Duration
 	Index raft.Index
@@ -253,13 +254,12 @@ func (c *Core) learnFresh(f Fresh) {
 	}
 }
 
-// clockReading returns the present time for [message.HeartbeatReply]. It is offset by a number that
-// is new with each start, so a time that the leader returns from before a restart is not taken for
-// a recent one.
+// clockReading returns the current time for a [message.HeartbeatReply]. It adds a random offset that changes with each
+// start. So if the leader returns a reading from before a restart, this member does not mistake it for a recent one.
 func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.StartNonce }
 
-// learnFreshness handles a clock reading of this member that the leader has returned, with the commit index that
-// belongs to it.
+// learnFreshness updates how fresh this follower's state is. f holds a clock reading that the follower sent earlier,
+// and a commit index that the leader confirmed after receiving that reading.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.StartNonce), f.Index})

@@ -65,7 +65,7 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 		return c.metadata.Report(c.leading.round)
 	}
 	if s := c.peerRevision(id); s != nil && s.understands == envelope.Revision0 {
-		return &message.Report{} // such a member has no version and no labels
+		return &message.Report{} // a member of revision 0 has no version and no labels
 	}
 	p := c.peer(id)
 	if p == nil || p.report == nil || c.now-time.Duration(p.report.Round) > c.times.revision {
@@ -107,8 +107,8 @@ func (c *Core) reviewMetadata() {
 	}
 }
 
-// reviewEvidence gathers what this leader knows for a review. Early in its term it expects a report
-// from every member, because it has not heard yet which ones are there.
+// reviewEvidence gathers what this leader knows for a review of the members' metadata. Early in its term the leader
+// expects a report from every member, because it does not know yet which members are up.
 func (c *Core) reviewEvidence() *metadata.Evidence {
 	h := &metadata.Evidence{
 		Now: c.now, Reports: map[raft.PeerID]*message.Report{},
@@ -130,11 +130,12 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 
 // The group's version, and which commands and new voters it admits. Package metadata raises it.
 
-// WithholdVersions keeps the group's version at least the given number below Options.Version. The member's Host may
-// have to be downgraded while its other groups still wait for their upgrade.
+// WithholdVersions keeps the group's version at least the given number below Options.Version. That keeps a downgrade
+// of the member's Host possible while the Host's other groups still wait for their upgrade.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	c.metadata.Withhold(versions, now+2*c.times.revision) // the leader's older reports expire by then
+	// Keep reporting a higher version until the leader's copies of the older reports have expired.
+	c.metadata.Withhold(versions, now+2*c.times.revision)
 }
 
 // versionRises reports whether this leader expects to raise the version once it has new reports.
@@ -173,7 +174,8 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 	if runs >= conf.Version {
 		return true, nil
 	}
-	if r == nil { // a program without a version reports nothing, so time out its silence
+	// A program without a version never sends a report, so wait for a report only for a limited time.
+	if r == nil {
 		if j.unreportedAt == 0 || !c.peer(j.peer.ID).HasReplied {
 			j.unreportedAt = c.now
 		}
@@ -203,9 +205,10 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 
 // schemaNews returns this member's schema if the leader should record it now, or "".
 //
-// The member first applies the entries that were committed when it caught up. If its program fails on them, its
-// schema must not block the other members' commands. The member also skips a leader of an earlier release, which
-// would never record a schema. A leader that records schemas has its own in the first entry of its term.
+// The member reports its schema only after it has applied the entries that were committed when it caught up. If its
+// program fails on those entries, its schema must not block the other members' commands. The member also does not
+// report to a leader of an earlier release, which would never record a schema. A leader that supports schemas shows
+// that by recording its own schema in the first entry of its term.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -255,8 +258,9 @@ func (c *Core) owesSchema(p *follower) bool {
 		!conf.IsWitness(p.ID)
 }
 
-// openSchemas records this leader's schema in the first entry of its term, which shows followers that it supports
-// schemas. It does not replace an earlier schema yet, because the leader may not have applied its log.
+// openSchemas records this leader's schema in the first entry of its term, so that followers see that the leader
+// supports schemas. If the leader already has a recorded schema, openSchemas keeps it, because the leader may not have
+// applied its log.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
@@ -378,11 +382,10 @@ func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// Divergence. A member whose state has diverged may have to lead (interim_leader.go). Its log is sound,
-// so it sends entries. But it offers no snapshot: the receiver would get the wrong state, and the
-// two would outvote the member that is right. A peer that needs one waits for another leader. There
-// is a voter that could be that leader, because a majority has stored what any snapshot covers, and
-// only a minority can be named as diverged.
+// Divergence. A member whose state has diverged may have to lead (interim_leader.go). Its log is sound, so it sends
+// entries. But it offers no snapshot. The receiver would get the wrong state, and in the next comparison the two wrong
+// states would outvote the right one. A peer that needs a snapshot waits for another leader. Some voter can be that
+// leader, because a majority has stored what any snapshot covers, and only a minority can be named as diverged.
 //
 // Snapshots that the member took while it was marked as diverged stay suspect afterwards, so it takes a new one. The
 // configuration records the diverged members, so all of this survives a restart.

@@ -92,7 +92,8 @@ type Options struct {
 	// DurableState means that the state machine keeps its state on disk itself. It must never be ahead
 	// of the log after a power loss, so it is only given entries that are durable here.
 	DurableState bool
-	// Kept is the last index in that on-disk state at startup. All entries up to Kept are committed.
+	// Kept is the index of the last entry that a durable state machine (see DurableState) has on disk at startup. All
+	// entries up to Kept are committed.
 	Kept raft.Index
 
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them.
@@ -138,7 +139,8 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 		// Announce the new heartbeat interval before followers miss a heartbeat at the old one.
 		l.heartbeatAt = now
 		if t.Election < c.o.ElectionTimeout {
-			l.checkAt = now + t.Election // the last round may be older than the new timeout
+			// Postpone check-quorum, because the last heartbeat round may be older than the new, shorter timeout.
+			l.checkAt = now + t.Election
 		}
 	}
 	c.o.ElectionTimeout, c.o.HeartbeatInterval = t.Election, t.Heartbeat
@@ -172,8 +174,8 @@ type times struct {
 	// slot is the delay between the pre-vote requests of two consecutive followers. It covers an election on a local
 	// network, so the second follower rarely has to ask.
 	slot time.Duration
-	// headStart is how long a follower that would lead poorly lets others replace a suspected leader first. It covers
-	// an election on any network that suits the election timeout.
+	// headStart is how long a follower that would lead poorly lets others replace a suspected leader first. It is long
+	// enough for one election, provided that the election timeout suits the network.
 	headStart time.Duration
 	// removedPause replaces the election timeout once a voter has reported that this member was removed. The member
 	// keeps requesting pre-votes, because that voter may be out of date.
@@ -202,17 +204,17 @@ type times struct {
 	// blocked is how long a leader with work may go without progress before it invites a successor.
 	// It is long, because a stall often hits all members alike.
 	blocked time.Duration
-	// blockedInvited replaces blocked until a leader that was elected by a transfer commits its first entry. It is
-	// shorter, because the previous leader made progress and can lead again.
+	// blockedInvited is used instead of the field blocked for a leader that was elected by a transfer, until that
+	// leader commits its first entry. It is shorter, because the previous leader made progress and can lead again.
 	blockedInvited time.Duration
 
 	// responsive is how recently the target of a transfer must have replied. It tolerates one lost heartbeat.
 	responsive time.Duration
-	// replayNotice is how long a member that is replaying its log ignores TimeoutNow. By then it has answered a
-	// heartbeat, so the leader knows about the replay.
+	// replayNotice is how long a member that is replaying its log ignores TimeoutNow. Within that time the member
+	// answers a heartbeat, which tells the leader about the replay.
 	replayNotice time.Duration
-	// endOfWork is how long a transfer waits for work that depends on the lease. The other half of the
-	// transfer's time is for the election.
+	// endOfWork is how long a transfer waits for the end of work that depends on the lease. It is half of the
+	// transfer's timeout, which leaves the other half for the election.
 	endOfWork time.Duration
 	// handover is how long the caller of a transfer waits to learn the next leader. By then every voter's election
 	// timer has fired.
@@ -221,8 +223,8 @@ type times struct {
 	// election timeout, so this keeps the group available 90% of the time.
 	autoTransferPause time.Duration
 
-	// revision is how long a silent peer's reported protocol revision stays valid. A leader that has not heard from a
-	// majority for half that time has stepped down.
+	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the election timeout,
+	// after which a leader that hears no majority steps down.
 	revision time.Duration
 	// clockMemory is how long the wall clock of a silent voter still counts: enough for a restart.
 	clockMemory time.Duration
@@ -237,7 +239,7 @@ type times struct {
 	// leader requests votes at least twice in that time.
 	mismatch time.Duration
 	// recovery is how long a voter's report of a forced recovery stays valid. A member that was told of its removal
-	// asks again within that time.
+	// requests pre-votes again within that time, which renews the report.
 	recovery time.Duration
 	// peerCheck is how long a member waits for the known voters to confirm or reject an unknown peer. Running voters
 	// would have answered by then, or elected a leader.
@@ -245,8 +247,8 @@ type times struct {
 	// search is how long a peer must be silent before other addresses are tried, and the time between attempts. A
 	// healthy group never dials an outdated address.
 	search time.Duration
-	// move is how long voters have to answer at new addresses: enough for a look-up, a connection and
-	// a few repetitions, while the operator waits.
+	// move is how long a membership change waits for voters to answer at their new addresses. It allows for a name
+	// lookup, a connection and a few retries, but is short because an operator is waiting.
 	move time.Duration
 
 	// repeat is how long a request may go unanswered before the sender asks whether it arrived. Asking is cheap, so
@@ -255,22 +257,23 @@ type times struct {
 	// catchUp is how long a peer that is behind may go without progress: enough for a restart, or for
 	// a new connection.
 	catchUp time.Duration
-	// largeEntry is how long the leader retries a large entry before it sends a snapshot instead. The remainder of
-	// catchUp is for starting that snapshot.
+	// largeEntry is how long the leader retries a large entry before it sends a snapshot instead. It is less than
+	// catchUp, so that the snapshot can start before the peer counts as stuck.
 	largeEntry time.Duration
 
 	// report is the minimum time between two metadata reports of a follower, and between two reviews by the leader.
-	// Both are triggered by heartbeats, so it is short enough that a slightly early heartbeat still counts.
+	// Both are triggered by heartbeats, so the value is below the heartbeat interval: a slightly early heartbeat must
+	// still trigger them.
 	report time.Duration
-	// joinerReport is how long a new voter that has answered may take to report its version. It is
-	// less than catchUp, so that the error names the version.
+	// joinerReport is how long a new voter may take to report its version after it has first answered. It is less than
+	// catchUp, so that the membership change fails with an error about the version, not about catching up.
 	joinerReport time.Duration
 
 	// relaxed is the heartbeat interval of a leader whose followers rely on Host heartbeats. The group's own
 	// heartbeats still reveal lost entries and trigger metadata reports.
 	relaxed time.Duration
-	// maxDeferral is the longest that a leader in a Host defers a heartbeat round. It is less than missedHeartbeat,
-	// and half of the state machine stall that package health tolerates.
+	// maxDeferral is the longest time for which a leader in a Host defers a heartbeat round. It is less than
+	// missedHeartbeat. It is also half the time for which package health lets a state machine stall.
 	maxDeferral time.Duration
 	// missedHeartbeat is how long a follower that has not agreed to sleep waits for an overdue heartbeat before it
 	// requests one. A few heartbeats may be lost or late without causing more messages.

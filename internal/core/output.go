@@ -14,7 +14,7 @@ import (
 type Proposal struct {
 	// ID is chosen by the caller, and must be unique among undecided proposals.
 	ID uint64
-	// Data is not retained.
+	// Data is the command. The core does not keep a reference to the slice.
 	Data []byte
 	// ExpectTerm, if nonzero, is the only term in which the command may be appended.
 	ExpectTerm raft.Term
@@ -22,8 +22,9 @@ type Proposal struct {
 	NoForward bool
 	// Kind is the kind of entry to append; see [message.Command].
 	Kind raft.EntryKind
-	// WaitForRoom delays this proposal and all later ones at the limit of pending bytes, instead of failing with
-	// [raft.ErrBusy]. The host can't check that limit itself, because forwarded commands count against it too.
+	// WaitForRoom changes what happens when MaxPendingBytes is reached: this proposal and all later ones wait, instead
+	// of failing with [raft.ErrBusy]. The caller can't check the limit itself, because forwarded commands count
+	// against it too.
 	WaitForRoom bool
 	// Version is the state machine version that the command needs.
 	Version uint32

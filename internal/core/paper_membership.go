@@ -56,7 +56,8 @@ type change struct {
 	addresses addressCheck
 	// askedIn is the heartbeat round that checks whether the new voters are up.
 	askedIn uint64
-	// silentAt is when too few of the new voters began to answer, or 0 if enough answer.
+	// silentAt is the time since which too few of the new voters have been answering, or 0 while enough of them
+	// answer.
 	silentAt time.Duration
 }
 
@@ -98,7 +99,7 @@ func (c *Core) beginChange(ch *Change) error {
 	case l == nil:
 		return raft.ErrNotLeader
 	case l.transfer.until != 0 || !c.votes() || c.o.Witness:
-		return raft.ErrTransferring // such a leader is about to transfer leadership
+		return raft.ErrTransferring // in each of these cases, the leader is about to transfer leadership
 	}
 	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
 		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
@@ -137,7 +138,7 @@ func (c *Core) beginChange(ch *Change) error {
 	return nil
 }
 
-// leadsTo reports whether a configuration, once it is no longer joint, is the target.
+// leadsTo reports whether conf has the same members as target, ignoring the outgoing voters of a joint configuration.
 func leadsTo(conf, target *raft.Configuration) bool {
 	next := conf.Clone()
 	next.Outgoing = nil
@@ -276,7 +277,8 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 // awaitJoiners reports whether all peers that are being added as voters have caught up.
 func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	for _, p := range ch.target.Voters {
-		// Also wait for a voter that has lost its log. Its vote must count again before other voters are removed.
+		// Treat an existing voter that has lost its log like a new voter, and wait for it. Its vote must count again
+		// before other voters are removed.
 		joins := func(j joiner) bool { return j.peer.ID == p.ID }
 		if c.voteStatus(p.ID).suspended() && !slices.ContainsFunc(ch.joiners, joins) {
 			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
@@ -379,7 +381,8 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 	}
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
 	c.syncFollowers()
-	// A smaller quorum may already have committed more entries. They are counted once this entry is written.
+	// The new configuration may have a smaller quorum, which may already have stored more entries. The commit index is
+	// recomputed once the configuration entry is written.
 }
 
 // endChange ends the change in progress with the same result for all callers.
@@ -432,7 +435,7 @@ func (c *Core) syncFollowers() {
 	}
 }
 
-// forgetLeaver drops the record of a peer that was removed and is added again: its disk may have
+// forgetLeaver drops the leader's record of a removed peer that is being added again, because the peer's disk may have
 // been emptied in between.
 func (c *Core) forgetLeaver(id raft.PeerID) {
 	l := c.leading
@@ -444,8 +447,8 @@ func (c *Core) forgetLeaver(id raft.PeerID) {
 	l.peers = slices.DeleteFunc(l.peers, func(p *follower) bool { return p.ID == id })
 }
 
-// releaseLeavers stops sending the log to removed peers once they have had time to learn of their
-// removal. A peer that misses it is told when it campaigns.
+// releaseLeavers stops sending the log to removed peers once they have had time to learn of their removal. A peer that
+// has not learned of it by then is told when it campaigns.
 func (c *Core) releaseLeavers() {
 	before := len(c.leading.leavers)
 	if before == 0 || c.configuration().Index > c.box.Commit() {
@@ -494,8 +497,9 @@ func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool
 	})
 }
 
-// hasRemoved reports whether a peer is known to be removed: the committed configuration lacks it, and its log, which
-// ends at last, has no later entry that could be a newer configuration.
+// hasRemoved reports whether a peer is known to be removed. The committed configuration must lack the peer. In
+// addition, the peer's log must not be ahead of the committed entries, because it could then contain a newer
+// configuration. last is the peer's last entry.
 func (c *Core) hasRemoved(id raft.PeerID, last raft.LogID) bool {
 	conf, commit := c.configuration(), c.box.Commit()
 	if _, member := conf.Peer(id); member || conf.Index == 0 || conf.Index > commit || c.lacksState() {

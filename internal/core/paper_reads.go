@@ -44,9 +44,9 @@ func (c *Core) Read(now time.Duration, id uint64) {
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// ReadAfterLeaseMiss is [Core.Read] for a lease read that has found no lease in [Readable]. On a
-// leader it is the same as Read. A follower asks its leader, which answers without a round of
-// heartbeats if it has a lease.
+// ReadAfterLeaseMiss is like [Core.Read], for a lease read that has found no lease in [Readable]. On a leader it is
+// the same as Read. A follower asks its leader for a read index, and a leader with a lease answers without a heartbeat
+// round.
 func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
 	if c.understands(c.leader, envelope.Revision1) {
@@ -119,7 +119,8 @@ func (c *Core) nextRoundAt() time.Duration {
 		return c.now
 	}
 	oldest, newest := r.inRound[0].round, r.inRound[len(r.inRound)-1].round
-	return forward.AfterPause(time.Duration(oldest), time.Duration(newest)) // see beginRound
+	// A round's number is the time when the round began; see beginRound.
+	return forward.AfterPause(time.Duration(oldest), time.Duration(newest))
 }
 
 // sendReadRound sends a round of heartbeats to the voters: nobody else can confirm a read. The
@@ -187,7 +188,8 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		slices.ContainsFunc(c.reads.inRound, asked) {
 		return
 	}
-	leased := b.Lease && c.now < c.leaseEnd() // c.now is later than the start of the follower's read
+	// The follower's read began before c.now, so a lease that is valid now covers the read.
+	leased := b.Lease && c.now < c.leaseEnd()
 	if leased || c.confirmedByRequest(c.peer(from), b) {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
 		return
@@ -208,8 +210,8 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 // confirmedByRequest reports whether a read index request needs no heartbeat round, because this leader and the
 // requesting follower form a quorum.
 //
-// The follower sent the request in this term, after its reads began. A heartbeat reply would prove no more, and this
-// stays true if the request is delayed or duplicated. So the request counts as such a reply, under the same
+// The follower sent the request in this term, after its reads began. So the request proves as much as a heartbeat
+// reply would, even if it is delayed or duplicated. It therefore counts as a heartbeat reply, under the same
 // conditions: it must come from the incarnation that counts, and the follower must still have every entry that it
 // acknowledged. Otherwise the follower may have forgotten a later term, which a round would reveal (see
 // disk_identity.go).
@@ -306,8 +308,9 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 	}
 }
 
-// learnReadIndex treats a read index as the leader's commit index, which no heartbeat may have delivered yet. That is
-// unsafe with members of another library, which may pass on the index of a later leader with a different log.
+// learnReadIndex treats a read index as the leader's commit index, because it may be newer than the one in the last
+// heartbeat. It does nothing in a group with members of another library. Such a member may pass on the read index of a
+// later leader, whose log may differ.
 func (c *Core) learnReadIndex(i raft.Index) {
 	if !c.o.Foreign {
 		c.leaderCommit = max(c.leaderCommit, i) // the reply may have overtaken the entries

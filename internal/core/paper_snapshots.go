@@ -48,8 +48,8 @@ func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 // any snapshot that a peer is still installing, so that the peer won't need another snapshot. A stuck or slow peer
 // must not fill this disk, so at most CatchUpBytes are kept for it. On a full disk nothing is kept.
 func (c *Core) compact() {
-	// The newest snapshot may be an installed one that the log has overtaken. Then the state machine
-	// still needs entries that it covers.
+	// Don't compact beyond the applied index. The newest snapshot may be one that was installed after the log had
+	// passed it, and then the state machine still needs entries that the snapshot covers.
 	to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)
 	older := c.compactableForOlder(to)
 	tail := to - min(to, raft.Index(c.o.TrailingEntries))
@@ -81,9 +81,9 @@ func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	return oldest
 }
 
-// keepForInstalls returns the highest index, at most to, up to which the log can be compacted so that peers
-// installing a snapshot can continue from the log. A peer is protected until it reaches the trailing entries, which
-// begin after tail.
+// keepForInstalls returns the highest index up to which the log can be compacted without removing entries that a peer
+// needs after installing its snapshot. The result is at most the argument to. A peer's entries are kept until the peer
+// reaches the trailing entries, which begin after the index tail.
 func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 	least := raft.Index(0) // CatchUpBytes forces compaction up to here
 	if limit := c.o.CatchUpBytes; limit > 0 {
@@ -210,8 +210,8 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		addr = p.Addr
 	}
 	// The install waits until the term is durable, for the reason given at dispatchCommitted. It also waits while the
-	// disk hangs, because the leader sends more entries after each install, and they would pile up here. The leader
-	// will repeat its message.
+	// disk hangs, because the leader sends more entries after each install, and those entries would pile up in memory.
+	// The leader will repeat its InstallSnapshot.
 	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0

@@ -20,9 +20,9 @@ type Transferred struct {
 	ID  uint64
 	To  raft.PeerID
 	Err error
-	// Unknown is set with Err if this member stepped down and saw no new leader, or if the target may still win.
-	// Otherwise Err means that this member still leads, that it never led, or that To was elected instead of the
-	// target.
+	// Unknown is set together with Err if the outcome is still open: either this member stepped down and saw no new
+	// leader, or the target may still win. Without Unknown, Err means one of three things: this member still leads, it
+	// never led, or the member To was elected instead of the target.
 	Unknown bool
 }
 
@@ -64,7 +64,8 @@ type handover struct {
 func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
 	c.advance(now)
 	to, err := c.beginTransfer(id, to)
-	if err != nil || to == c.o.ID { // otherwise the result is reported later
+	// Report a failure, or a transfer to this member itself, at once. Any other result is reported later.
+	if err != nil || to == c.o.ID {
 		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
 	}
 }
@@ -181,8 +182,8 @@ func (c *Core) advanceTransfer() {
 	}
 }
 
-// chooseTarget picks the best voter if the transfer has no target yet. It also replaces a target that is replaying
-// its log, if any voter will do.
+// chooseTarget picks the best voter if the transfer has no target yet. If the transfer accepts any voter, chooseTarget
+// also replaces a target that is still replaying its log.
 func (c *Core) chooseTarget(t *transfer) {
 	if t.to == "" {
 		if t.to = c.successor(); t.to != "" {
@@ -193,8 +194,8 @@ func (c *Core) chooseTarget(t *transfer) {
 	}
 }
 
-// awaitsReplay reports whether a transfer must wait for the target's state machine to catch up, because this member
-// serves better until then.
+// awaitsReplay reports whether a transfer must wait for the target's state machine to catch up. Until the target has
+// caught up, this member is the better leader.
 func (c *Core) awaitsReplay(t *transfer, p *follower) bool {
 	return c.peerReplays(p) && !t.anyone && c.electable() && !c.takesNoCommands() &&
 		!c.replays(c.applied)
@@ -249,8 +250,8 @@ func (c *Core) failTransfer(t *transfer, err error) {
 	}
 }
 
-// settleHandovers answers the callers that wait for a transfer, once a new leader is known, or
-// none has been for too long. A member that was removed is not told who leads, so it does not wait.
+// settleHandovers answers the callers that wait for a transfer. It does so once a new leader is known, or once their
+// wait has timed out. A removed member answers at once, because it will not be told who leads.
 func (c *Core) settleHandovers() {
 	if len(c.handovers) == 0 ||
 		c.leader == "" && !c.removed() && c.now < c.handovers[0].until {

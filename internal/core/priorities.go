@@ -127,7 +127,7 @@ func (c *Core) followerRank(p *follower) rank {
 
 // Deciding whether a member could lead now.
 
-// fitness is the answer to "could this member lead now?", from the best to the worst.
+// fitness says how well this member could lead now. The values are ordered from best to worst.
 type fitness uint8
 
 const (
@@ -182,9 +182,9 @@ func (c *Core) peerReplays(p *follower) bool {
 // index by one to two election timeouts. It begins at the end of the log that a member starts with,
 // because the age of those entries is not known.
 type applyTarget struct {
-	// overdue is the index that a state machine that keeps up has applied, if it is committed.
+	// overdue is the index that the state machine should have applied by now, provided that the entry is committed.
 	overdue raft.Index
-	// next becomes overdue at nextAt.
+	// next is the value that the field overdue takes at the time nextAt.
 	next   raft.Index
 	nextAt time.Duration
 }
@@ -235,9 +235,9 @@ func (c *Core) transferToBetterVoter() {
 	}
 }
 
-// leadsBetter reports whether a voter should lead rather than this member. A state machine that is
-// behind counts against a leader only while it replays earlier terms: if it falls behind under
-// load, the next leader's would, too.
+// leadsBetter reports whether a voter should lead rather than this member. A lagging state machine counts against the
+// leader only while it replays entries of earlier terms. If it lags because of the load, the next leader's state
+// machine would lag too.
 func (c *Core) leadsBetter(p *follower) bool {
 	own, theirs, inherited := c.ranking().rank(c.o.ID), c.followerRank(p), c.leading.inherited
 	switch {

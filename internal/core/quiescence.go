@@ -54,7 +54,7 @@ func (c *Core) ReadLinks(now time.Duration) {
 	h, self := &c.hosted, links.Self()
 	h.lag, h.stalled = self.Lag, self.Stalled
 	if h.stalled {
-		h.lag = 0 // longer timeouts would not help
+		h.lag = 0 // longer timeouts would not help a stalled process
 	}
 	for _, v := range c.configuration().Voters {
 		if link := links.To(v.ID); link.Up {
@@ -86,8 +86,9 @@ func (c *Core) updateLiveness(recheck bool) {
 	}
 }
 
-// updateCutOff keeps a process that is cut off from asking for votes in all its groups all the
-// time, and lets it ask as soon as it reaches a quorum again.
+// updateCutOff records whether so many voters' processes are down that no leader can be elected. A member that is cut
+// off in this way requests votes only rarely, because requests from all groups of a Host would be costly. Once it can
+// reach a quorum again, updateCutOff schedules an election.
 func (c *Core) updateCutOff() {
 	was, conf := c.hosted.cutOff, c.configuration()
 	c.hosted.cutOff = len(conf.Voters) > 0 &&
@@ -106,7 +107,8 @@ func (c *Core) flushLinks() {
 	var stack [8]liveness.Watch
 	if c.o.Links.SetWatches(c.appendWatches(stack[:0])) {
 		c.updateLiveness(false)
-		c.o.Links.SetWatches(c.appendWatches(stack[:0])) // updateLiveness may have ended a support
+		// Set the watches again, because updateLiveness may have ended an agreement to rely on Host heartbeats.
+		c.o.Links.SetWatches(c.appendWatches(stack[:0]))
 	}
 	if c.leading != nil {
 		c.paceRounds()
@@ -171,19 +173,19 @@ type leaderSupport struct {
 	run uint32
 	// round is the newest heartbeat round received.
 	round uint64
-	// recheck is set if the leader's Host seems not to know that this follower relies on it. The next heartbeat
-	// clears it.
+	// recheck is set if the leader's Host seems to have no record that this follower relies on Host heartbeats. The
+	// leader's next heartbeat clears the flag.
 	recheck bool
 
 	// agreed is set if this member agreed to sleep in its reply to the newest heartbeat.
 	agreed bool
 	// last is the log's last index when the newest heartbeat arrived.
 	last raft.Index
-	// requestAt is the base for heartbeatRequestDeadline.
+	// requestAt is the time from which heartbeatRequestDeadline computes when to request a heartbeat.
 	requestAt time.Duration
 
-	// brokenAt and resetAt are the last events of the leader's stream that need no more handling. They are valid once
-	// watching is set.
+	// brokenAt and resetAt are the times of the last break and the last reset of the leader's stream that this member
+	// has already dealt with. They are valid only if watching is set.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
@@ -199,10 +201,11 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
 		b.last, b.requestAt = c.tail.Last().Index, c.now
-		// An old heartbeat may be about a data directory that this member had before.
+		// Agree to sleep only if the leader knows that this data directory has the whole log. An old heartbeat may
+		// refer to a data directory that this member had before.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
-			b.requestAt += c.o.ElectionTimeout // more heartbeats will come
+			b.requestAt += c.o.ElectionTimeout // the leader stays awake, so wait longer before requesting a heartbeat
 		}
 	}
 	if b.run == 0 {
@@ -231,14 +234,15 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 		}
 	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		if !link.Live(b.run) { // a recheck alone is usually about another group
+		// Suspect the leader only if its Host is no longer live. A mere recheck is usually caused by another group.
+		if !link.Live(b.run) {
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
 }
 
-// flushSupport handles the events of the leader's stream, after the messages that came before them.
-// It also asks for a heartbeat if this member needs one.
+// flushSupport handles a break or reset of the leader's stream, after the messages that arrived before that event. It
+// also requests a heartbeat if this member needs one.
 func (c *Core) flushSupport() {
 	b, link := &c.support, c.o.Links.To(c.leader)
 	switch {
@@ -258,9 +262,9 @@ func (c *Core) flushSupport() {
 	}
 }
 
-// heartbeatRequestDeadline returns when a follower requests a heartbeat from a leader that may be asleep. The
-// follower expects heartbeats until it has agreed to sleep, because the leader may have gone to sleep on an older
-// reply.
+// heartbeatRequestDeadline returns when a follower requests a heartbeat from a leader that may be asleep. A follower
+// that has not agreed to sleep must request missing heartbeats, because the leader may have gone to sleep based on one
+// of the follower's older replies.
 func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
@@ -290,8 +294,8 @@ func (c *Core) requestHeartbeats() {
 	})
 }
 
-// leftOut reports whether a voter has answered requestHeartbeats with a newer configuration that lacks this member. It has
-// probably missed its removal, so it requests votes and heartbeats rarely.
+// leftOut reports whether a voter has answered requestHeartbeats with a newer configuration that lacks this member.
+// This member has then probably been removed without learning of it, so it requests votes and heartbeats only rarely.
 func (c *Core) leftOut() bool {
 	newest, _ := c.newestKnown()
 	if c.o.Links == nil || newest == c.configuration() {
@@ -315,7 +319,7 @@ type followerSupport struct {
 	// needsHeartbeats is set if the follower's failure detector runs on this leader's heartbeats.
 	needsHeartbeats bool
 
-	// unoffered is the last round in which the leader did not offer the follower to rely on Host heartbeats.
+	// unoffered is the last round whose heartbeat to this follower carried no offer to rely on Host heartbeats.
 	unoffered uint64
 	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
 	askedAt time.Duration
@@ -386,13 +390,14 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// Host heartbeats can't replace the replies of a voter with a new data directory, whose incarnation the leader
-	// must see.
+	// Host heartbeats don't count as replies from a voter with a new data directory, because only real replies tell
+	// the leader the voter's incarnation.
 	hostAnswers := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && hostAnswers && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
-	changed := link.Since >= b.repliedAt // otherwise the reply is more recent than the link's state
+	// The link's state counts only if it has changed since the follower's last reply.
+	changed := link.Since >= b.repliedAt
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
 	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
 		b.run, b.absent = 0, !b.standalone
@@ -415,7 +420,9 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	if p.DiskFull != link.DiskFull { // a sleeping leader would never correct the follower's last reply
+	// The follower's last reply and its Host disagree on whether the disk is full. A sleeping leader would never get a
+	// newer reply, so cancel the agreement to sleep.
+	if p.DiskFull != link.DiskFull {
 		b.voidAgreement(c.leading.round)
 	}
 }
@@ -428,7 +435,8 @@ func (c *Core) liveQuorum() bool {
 	})
 }
 
-// hostedQuorumAt is lastQuorumAt in a Host, given the time that replies alone show.
+// hostedQuorumAt adjusts the result of lastQuorumAt for a leader in a Host, where Host heartbeats count as replies.
+// replied is when a quorum last sent real replies.
 func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	switch l := c.leading; {
 	case c.o.Links == nil:
@@ -531,8 +539,9 @@ func (c *Core) groupNeedsRounds() bool {
 // quiet reports whether this leader has nothing to do.
 func (c *Core) quiet() bool { return c.idle() && !c.busyLeading() && !c.groupNeedsRounds() }
 
-// offerSleep makes the heartbeat round that is beginning ask the followers to sleep, if the group has been idle for
-// longer than its recent writes suggest. After an isolated write that happens soon, because waking is cheap.
+// offerSleep decides whether the heartbeat round that is beginning asks the followers to sleep. It does if the group
+// has been idle for longer than the usual pause between its recent writes. After an isolated write the offer comes
+// soon, because waking up is cheap.
 func (c *Core) offerSleep() {
 	if c.o.Links == nil {
 		return
@@ -601,7 +610,8 @@ func (c *Core) paceRounds() {
 	}
 	if slept {
 		c.planDeferredRound()
-		if s.offered != 0 { // the group is idle, so a follower caused the wake-up
+		// The group is still idle, so it was a follower that woke the leader. Send a heartbeat round soon.
+		if s.offered != 0 {
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
 	}
@@ -616,8 +626,9 @@ func (c *Core) paceRounds() {
 	l.checkAt = l.heartbeatAt
 }
 
-// verificationAt returns when a scheduled state comparison wakes this leader. After that time the leader sleeps only
-// while it waits for its Host's permission to compare, which wakes it.
+// verificationAt returns when this leader must wake for a scheduled state comparison. It returns never once that time
+// has passed. The leader is then asleep only if it waits for its Host's permission to compare, and the permission
+// wakes it.
 func (c *Core) verificationAt() time.Duration {
 	if at := c.scheduledComparison(); at > c.now && c.configuration().Life != 0 {
 		return at
@@ -625,8 +636,9 @@ func (c *Core) verificationAt() time.Duration {
 	return never
 }
 
-// clockReviewAt returns when a sleeping leader compares a clock that seems wrong with the Host
-// heartbeats. A reply that was merely slow looks like a wrong clock, and no other reply follows it.
+// clockReviewAt returns when a sleeping leader must check a clock that seems wrong against the Host heartbeats. A slow
+// heartbeat reply makes a follower's clock look wrong, and a sleeping leader gets no later reply that would correct
+// the reading.
 func (c *Core) clockReviewAt() time.Duration {
 	byReply := func(p *follower) bool {
 		return p.support.live && c.o.Links.To(p.ID).HeardAt <= p.support.repliedAt
@@ -638,8 +650,8 @@ func (c *Core) clockReviewAt() time.Duration {
 }
 
 // probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. Most
-// followers make contact when they return, or their Host announces them. A follower that has lost its data and no
-// longer runs in a Host does neither.
+// followers make contact when they return, or their Host announces them. The probes are for a follower that has lost
+// its data and no longer runs in a Host, because neither happens then.
 func (c *Core) probeAbsent() time.Duration {
 	next := never
 	for _, p := range c.leading.peers {
@@ -679,23 +691,23 @@ func (c *Core) probeAt(p *follower) time.Duration {
 // Followers need not be told. They rely on the Host heartbeats, and the longest deferral ends before a follower of
 // any release would request a heartbeat.
 
-// writesPerRound is how many writes a leader expects between two deferred rounds. A group with more than about eight
-// writes per election timeout never defers a round by more than times.relaxed.
+// writesPerRound is how many writes a leader aims to cover with one deferred heartbeat round. The deferral is never
+// shorter than times.relaxed, so that minimum applies above about eight writes per election timeout.
 const writesPerRound = 4
 
 // deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
 type deferral struct {
 	// pause is the time between the last two commits.
 	pause time.Duration
-	// pauses is the recent peak of the pauses that were shorter than times.maxDeferral.
+	// pauses tracks the longest recent pause between two commits. It ignores pauses of times.maxDeferral or more.
 	pauses peak
 	// until is when the next round is due if nothing needs one earlier.
 	until time.Duration
 	// active is set if the leader was deferring its round at the end of the last turn.
 	active bool
 
-	// told is the commit index at the last regular round, and owed at the round before. A member that keeps up has
-	// applied owed.
+	// told is the commit index at the last regular heartbeat round. owed is the commit index at the round before that.
+	// A member that keeps up has applied the entries up to owed.
 	told, owed raft.Index
 }
 
@@ -711,8 +723,8 @@ func (c *Core) notePause(pause time.Duration) {
 	}
 }
 
-// deferredInterval returns the time between deferred rounds. It is shortest for a very busy group, and after an
-// isolated write, when waiting for the next write gains nothing.
+// deferredInterval returns the time between deferred rounds. The time is shortest in two cases: for a very busy group,
+// and after an isolated write. In the second case, waiting for another write would gain nothing.
 func (c *Core) deferredInterval() time.Duration {
 	return max(min(writesPerRound*c.leading.deferral.pauses.at(c.now), c.times.maxDeferral), c.times.relaxed)
 }
@@ -748,8 +760,8 @@ func (c *Core) mayDeferRound() bool {
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
-// skippedRoundsSince reports whether this leader has slept or deferred a round since a follower's last reply. The
-// follower was keeping up then, and the applied index in that reply is out of date.
+// skippedRoundsSince reports whether this leader has slept or deferred a round since a follower's last reply. If so,
+// the applied index in that reply is out of date, but the follower was keeping up when the leader skipped the round.
 func (c *Core) skippedRoundsSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
@@ -758,19 +770,22 @@ func (c *Core) skippedRoundsSince(p *follower) bool {
 // any timeout of the protocol. Whatever is repeated then makes the queues longer still. So in a
 // Host, waits grow with the lag that the Host heartbeats report.
 
-// lagMargin is how many queues an answer may wait in: a shard and a disk on either side.
+// lagMargin is the number of queues in which a request and its reply may wait: the shard's queue and the disk's queue,
+// in each of the two processes.
 const lagMargin = 4
 
 // slack returns how much longer than usual a reply may take under the current load.
 func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
 
-// timerSlack is slack for a timer. It is bounded, because the timer may outlast the lag.
+// timerSlack is like [Core.slack], but for setting a timer. It has an upper limit, because the overload may end long
+// before the timer fires.
 func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// sparesHeartbeat reports whether a regular round can skip a follower. It can if nothing waits for the round, and the
-// follower is down, is already asleep, or probably still has the last heartbeat in a queue.
+// sparesHeartbeat reports whether a regular heartbeat round can skip a follower. No follower is skipped while anything
+// waits for the round. Otherwise the round skips a follower that is down or already asleep. It also skips a follower
+// whose last heartbeat is probably still in a queue.
 func (c *Core) sparesHeartbeat(p *follower) bool {
 	if c.o.Links == nil || c.pendingReads() > 0 || c.busyLeading() {
 		return false

@@ -398,7 +398,8 @@ func (c *Core) observeSleep() {
 	}
 }
 
-// observeLeadership measures the leader itself, and forgets what it saw of silent followers.
+// observeLeadership measures the leader's own progress, and discards its measurements of followers that have gone
+// silent.
 func (c *Core) observeLeadership() {
 	if c.leading == nil {
 		return

@@ -14,17 +14,16 @@ import (
 // the table):
 //
 //   - voters of the newest or of the committed configuration may ask for votes, and lead;
-//   - they may raise the term in other ways, and so may peers that a leader is adding to the group;
+//   - those voters may also raise the term with other messages, and so may peers that a leader is adding;
 //   - members of the leader's configuration may propose and read;
 //   - everything else, for instance from a removed member, is refused, counted and changes nothing.
 //
-// Without it a removed member, or any process with a valid certificate, could depose the leader or
-// take its place.
+// Without these checks a removed member, or any process with a valid certificate, could depose the leader or take its
+// place.
 //
-// It changes one decision of the paper, where a server follows any leader and answers any
-// candidate, whatever its own configuration says (thesis §4.1). The paper has a reason: this
-// member may be behind, and not know the present voters. The second half of this file handles that
-// case.
+// The checks change one decision of the paper, where a server follows any leader and answers any candidate, whatever
+// its own configuration says (thesis §4.1). The paper has a reason: this member may be behind, and not know the
+// present voters. The second half of this file handles that case.
 //
 // A member that never had a leader has nothing to lose, and follows any leader. It is waiting to be added, or its
 // disk was replaced and its initial peer list is out of date. A former sole voter that has lost its disk also follows
@@ -78,10 +77,10 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 }
 
 const (
-	// These limits keep a message from exhausting the terms, which package transport carries up to 1<<62. One message
-	// may raise the term by maxTermStep, or to enoughTerms+maxTermStep if its sender is a voter. [Core.ResetPeers]
-	// skips fewer terms. A member that is further behind catches up over several messages, whereas a fixed limit
-	// would lock it out for good.
+	// These limits keep a message from using up the range of terms, which ends at 1<<62 in package transport. One
+	// message may raise the term by at most maxTermStep. A voter's message may also raise it to any term up to
+	// enoughTerms+maxTermStep. [Core.ResetPeers] skips fewer than maxTermStep terms. A member that is further behind
+	// catches up over several messages, whereas a fixed limit would lock it out permanently.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
@@ -152,7 +151,8 @@ func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 // peers' claims are disproved.
 type peerCheck struct {
 	asked bool
-	// waited is how long this member has waited for answers while unknown peers kept trying.
+	// waited is how long this member has waited for the known voters to answer. It counts only the time in which
+	// unknown peers kept claiming to lead or asking for votes.
 	waited time.Duration
 	// answered lists the voters that have their data, and have sent their configuration.
 	answered []raft.PeerID
@@ -213,16 +213,17 @@ func (c *Core) everVoter(id raft.PeerID) bool {
 	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
 
-// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If the peer is
-// unknown, this member asks the known voters about it. It keeps asking after it has accepted the
-// peer, because they may come back.
+// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If the peer is unknown, this member asks
+// the known voters about it. It keeps asking even after it has accepted the peer, because voters that were down may
+// come back and answer.
 func (c *Core) checkUnknownPeer(m *raft.Message) {
 	if !c.isUnknownPeer(m.From) {
 		return
 	}
 	vote, _ := m.Body.(*message.RequestVote)
 	pause := c.o.HeartbeatInterval
-	if vote != nil && (c.removed() || c.leftOut()) { // two former members must not keep the group busy
+	// Ask rarely if this member was removed too, so that two former members don't keep the voters busy.
+	if vote != nil && (c.removed() || c.leftOut()) {
 		pause = c.times.removedPause
 	}
 	if c.askedAt == 0 || c.now-c.askedAt >= pause {
@@ -243,7 +244,9 @@ func (c *Core) askMembers() {
 	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
-	case d.asked: // a longer gap means that this process was paused, or that nobody tried meanwhile
+	// Limit the time that one gap adds. A longer gap means that this process was paused, or that no unknown peer sent
+	// anything meanwhile.
+	case d.asked:
 		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
 	default:
 		d.asked = true
@@ -258,8 +261,8 @@ func (c *Core) askMembers() {
 	}
 }
 
-// onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
-// not know the members that add it.
+// onAskMembers sends this member's configuration to any peer that asks, even a removed peer. A removed peer may be
+// about to be added again, and would otherwise not know the members that add it.
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	conf, last := c.configuration(), c.tail.Last()
 	if conf.Index > b.Newest && c.knowsConfiguration() {
@@ -281,7 +284,9 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	}
 	_, known := c.newestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
-	if b.Last.Index == 0 { // an older release sends no term, so a lower index proves nothing
+	// An older release does not send its last entry, so the configuration's term is unknown. A configuration with a
+	// lower index may then be older or newer, and is ignored.
+	if b.Last.Index == 0 {
 		if sent.Term = known.Term; sent.Less(known) {
 			return
 		}

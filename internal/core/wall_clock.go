@@ -32,7 +32,8 @@ func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 	}
 }
 
-// ClockTolerance is [clock.Wall.Tolerance].
+// ClockTolerance returns how far the wall clock may drift from the monotonic clock before a lease counts as lost; see
+// [clock.Wall.Tolerance].
 func (c *Core) ClockTolerance() time.Duration { return c.wall.Tolerance() }
 
 // AppliedTime reports the latest time that the state machine has seen, be it in an entry, a

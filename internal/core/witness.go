@@ -51,8 +51,8 @@ func (c *Core) stateless() bool { return c.o.Witness || c.lacksState() }
 
 // The witness's side.
 
-// checkKind refuses to start a witness on the data of a full member, whose state would be lost, and
-// a full member on the data of a witness.
+// checkKind returns an error if this member is started as a witness on a full member's data, because the state would
+// be lost. It also returns an error if it is started as a full member on a witness's data.
 func (c *Core) checkKind() error {
 	conf := c.configuration()
 	own := conf.Founded() && conf.Counts(c.o.ID, c.incarnation())
@@ -69,8 +69,9 @@ func (c *Core) checkKind() error {
 	return nil
 }
 
-// mistakenForFull reports whether this member is a witness whose leader may not know that. The witness then accepts
-// no entries, so it never catches up. Thus not even a leader of a release without witnesses makes it a full voter.
+// mistakenForFull reports whether this member is a witness whose leader may not know that. The witness then accepts no
+// entries, and so never catches up. That keeps any leader from making it a full voter, even a leader whose release
+// does not support witnesses.
 func (c *Core) mistakenForFull() bool {
 	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
 }
@@ -118,9 +119,11 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	return log
 }
 
-// advanceWitness makes a witness transfer leadership as soon as a full voter can take over. If none can, and a voter
-// needs entries that this log no longer has, a leader without state steps down for a voter of the other kind: a
-// witness keeps a longer log, and a full voter has a snapshot even if it may not lead.
+// advanceWitness makes a leading witness transfer leadership as soon as a full voter can take over.
+//
+// It also handles any leader without state whose log no longer has the entries that a voter needs. If no voter can
+// take over, that leader steps down so that a member of the other kind can supply the voter. A witness can because it
+// keeps a longer log. A full voter can because it has a snapshot, even if it normally may not lead.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.tail.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
@@ -145,7 +148,8 @@ func (c *Core) advanceWitness() {
 
 // The leader's side.
 
-// inEveryMajority returns the highest index such that every majority has a full voter that has reached it.
+// inEveryMajority returns the highest index that, in every possible majority of the voters, at least one full voter
+// has reached.
 func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) raft.Index {
 	conf := raft.Configuration{Voters: voters}
 	return ^ballotbox.Reached(&conf, func(id raft.PeerID) raft.Index {
@@ -177,7 +181,8 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	return c.storedInEveryMajority(c.stored) + 1
 }
 
-// storedInEveryMajority returns the last committed entry that is droppable, given what each full voter has stored.
+// storedInEveryMajority returns the last committed entry that a witness may discard. The function stored returns how
+// far a full voter has stored the log.
 func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
 	conf := c.configuration()
 	i := min(c.box.Commit(), inEveryMajority(conf.Voters, stored))
@@ -197,7 +202,8 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 }
 
 // noteWitnessLog records the log size that a witness reports. A witness that receives no entries can't learn the
-// commit index, and so also counts entries that it could discard. Those entries must not block the full voters.
+// commit index, so its report may include entries that it could discard. If it may discard all committed entries, the
+// size is recorded as 0, so that those entries don't block new commands.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
 	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
 		p.witness.Bytes = 0
@@ -231,7 +237,7 @@ func hasWitness(conf *raft.Configuration) bool {
 	return slices.ContainsFunc(conf.Voters, isWitness) || slices.ContainsFunc(conf.Learners, isWitness)
 }
 
-// checkWitnesses returns why a group can't get its first witness.
+// checkWitnesses returns an error if a change adds the group's first witness, and the group can't support witnesses.
 func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 	switch {
 	case !hasWitness(to) || hasWitness(from):
@@ -282,7 +288,7 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 	return ""
 }
 
-// drains reports whether this member leads, and commands wait for [Core.awaitFullVoters].
+// drains reports whether this member is a leader that delays commands until [Core.awaitFullVoters] succeeds.
 func (c *Core) drains() bool {
 	return c.leading != nil && c.leading.change != nil && c.leading.change.drains
 }
@@ -299,9 +305,9 @@ func (c *Core) resumeCommands() {
 }
 
 // awaitFullVoters reports whether every majority of the new voters has a full voter with the whole log. That is
-// required if the new voters include a witness, which may have skipped or discarded any entry. Under load this might
-// never become true, so commands are delayed while enough full voters keep up. It returns an error if those voters
-// make no progress.
+// required if the new voters include a witness, which may have skipped or discarded any entry. Under load the full
+// voters might never have the whole log, so the leader delays new commands while enough of them are nearly caught up.
+// It returns an error if those voters make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 	voters, last := ch.target.Voters, c.tail.Last().Index
 	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {

@@ -10,24 +10,27 @@ import (
 )
 
 // A witness relays committed entries to the full voters that its leader can't reach, and finds out by itself which
-// entries it may discard. Without this, one cut link between two sites would fill the witness and stop all writes,
-// and the entries that it kept during one voter's outage would count against the next voter's.
+// entries it may discard. Without this, one cut link between two sites would fill the witness and stop all writes, and
+// the entries that the witness kept during one voter's outage would still use up its limit during another voter's
+// outage.
 //
 // The leader takes no part, so it may run an earlier release. Relaying changes no commit, vote, read or lease: a Relay
 // has only entries that are committed already, and the voter does not take it as a sign of a leader. A Relay does carry
 // the witness's term, which is at least the term in which its entries were committed. So every leader that the voter
 // can follow from then on has those entries (§5.4).
 //
-// Besides the leader's word, there are two proofs that an entry is droppable (see witness.go):
+// Normally the leader tells the witness which entries it may discard (see witness.go). The witness may also discard an
+// entry on either of two proofs:
 //
 //   - A full voter of every majority reports that it has stored the entry.
 //   - One full voter lacked the entry when it was already committed, and has stored it since. The majority that
-//     committed the entry did not include that voter, so with it the full voters that have stored the entry are a
-//     majority by themselves. This proof needs no word from the others, which may be down.
+//     committed the entry did not include that voter, so now the full voters that have stored the entry are a majority
+//     without the witness. This proof needs no reply from the other voters, which may be down.
 //
 // Both count a voter only with the incarnation that the configuration lists.
 
-// relay is the state of this extension. It is not stored: after a restart the witness asks the voters again.
+// relay is the state that a member keeps for relaying entries. It is not stored on disk: after a restart, the witness
+// polls the voters again.
 type relay struct {
 	stall stall
 	// voters has a record for each full voter that has answered this witness.
@@ -44,7 +47,7 @@ type stall struct {
 	keepFrom raft.Index
 	// pollAt is when the witness next asks the full voters what they have stored.
 	pollAt time.Duration
-	// recent is the commit index at the last poll, or at the start of the period.
+	// recent is the commit index at the last poll or, before the first poll, at the start of the stall.
 	recent raft.Index
 	// overdue is a commit index that is at least an election timeout old, so a voter that lacks it is not being served
 	// by the leader. It is 0 until the first poll, and the witness relays nothing before then.
@@ -64,15 +67,15 @@ type relayed struct {
 
 // The witness's side.
 
-// relays reports whether this member is a witness that may send a Relay. It must follow a leader, so that its term
-// deposes nobody whom the leader's would not.
+// relays reports whether this member is a witness that may send a Relay. The witness must be following a leader. Its
+// Relay then carries that leader's term, and so can't depose a current leader.
 func (c *Core) relays() bool {
 	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
 		c.configuration().IsVoter(c.o.ID)
 }
 
-// watchStall runs with each heartbeat, which has told the witness to keep the entries from keepFrom on. While that
-// index stands still, the witness polls the full voters once in each election timeout.
+// watchStall is called for each heartbeat that a witness receives. keepFrom is the first entry that the leader wants
+// the witness to keep. While keepFrom does not advance, the witness polls the full voters once per election timeout.
 func (c *Core) watchStall(keepFrom raft.Index) {
 	s, commit := &c.relay.stall, c.box.Commit()
 	switch {
@@ -99,7 +102,8 @@ func (c *Core) pollFullVoters() {
 		case c.understands(id, envelope.Revision4):
 			c.sendRelay(id, c.tail.First()-1, nil)
 		case c.peerRevision(id) == nil:
-			// Followers don't talk to each other. Every release answers this message, and so reveals its revision.
+			// This voter's protocol revision is unknown, because followers don't normally exchange messages. Send an
+			// AskMembers, which every release answers. The answer reveals the revision.
 			addr, _ := c.Address(c.o.ID)
 			c.send(id, &message.AskMembers{Addr: addr})
 		}
@@ -173,9 +177,9 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 	}))
 }
 
-// noteCaughtUp is called when a full voter has stored entry i, which it lacked when i was already committed. That
-// makes i droppable, provided that the same data directory was a voter when i was committed. An entry of a joint
-// configuration proves nothing, because the new voters alone may have committed it.
+// noteCaughtUp is called when a full voter has stored entry i, which it lacked when i was already committed. The
+// witness may then discard i, provided that the same data directory was a voter when i was committed. An entry of a
+// joint configuration proves nothing, because the new voters alone may have committed it.
 func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	then := c.tail.ConfigurationAt(i)
 	if i <= c.box.Commit() && !c.baseLost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
@@ -184,8 +188,9 @@ func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	}
 }
 
-// noteRejection is called when a follower rejects this leader's entries, and has none of them after index hint. A
-// witness that leads remembers if the follower thus lacks an entry that was committed before the election.
+// noteRejection is called when a follower rejects this leader's entries. The follower has none of the leader's entries
+// after index hint. If it therefore lacks an entry that was committed before this witness was elected, noteRejection
+// records that entry.
 func (c *Core) noteRejection(p *follower, hint raft.Index) {
 	if i := c.relay.committedAtElection; hint < i {
 		p.lacked = i
@@ -213,7 +218,8 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case c.o.Witness || !c.founded() || !c.wellFormed(batch):
 		return
 	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
-		return // the entries of another life ID may have the same terms and indexes
+		// The sender has another life ID, so its entries may differ from this log's despite equal terms and indexes.
+		return
 	case c.contradicts(c.leader, batch):
 		c.dropMessage(m.From, "it passes on entries that contradict committed ones")
 		return
