@@ -68,7 +68,7 @@ func (b *Book) Learned(peer raft.PeerID, than raft.Index) (addr string, newer bo
 // Len returns how many addresses were learned.
 func (b *Book) Len() int { return len(b.learned) }
 
-// SetHints replaces the addresses at which members, this one included, have said that they are.
+// SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
 // Relocate records that a member has answered at address at. That address replaces known, which was in use, and
