@@ -27,8 +27,9 @@ type Group struct {
 	log reading
 }
 
-// While the log's time is ahead of the clocks, it runs slower by 1/slewShare. Expiry is then late by a ninth, but
-// never early, and an error of one hour is gone after ten hours.
+// While the entries' timestamps are ahead of the wall clocks, they advance more slowly than real time, by 1/slewShare.
+// A timeout measured with these timestamps then takes a ninth longer, but never expires early. Timestamps that are one
+// hour ahead are correct again after ten hours.
 const slewShare = 10
 
 // reading is what a clock showed at a monotonic time of this member.
@@ -85,15 +86,16 @@ type Agreement struct {
 	maxSkew time.Duration
 }
 
-// Agreement computes the median of this member's clock and the known clocks of the other voters. Of two middle values
-// it takes the later one only if that continues the log's time, because only a time that is too early can be
-// corrected. Readings may have been delayed by up to maxDelay.
+// Agreement computes the median of this member's clock and the known clocks of the other voters. With an even number
+// of clocks there are two middle values. Agreement takes the later value, unless that value is well ahead of the
+// latest time in the log: a timestamp that is too early can be corrected, but one that is too late can't. maxDelay is
+// the longest time by which a clock reading may have been delayed.
 func (g *Group) Agreement(
 	now time.Duration, own time.Time, conf *raft.Configuration, maxDelay time.Duration,
 ) Agreement {
 	var stack [9]time.Time
 	clocks := append(stack[:0], own)
-	for id, r := range g.peers { // order: they are sorted below
+	for id, r := range g.peers { // order: the clocks are sorted below
 		if conf.IsVoter(id) {
 			clocks = append(clocks, r.shows(now))
 		}

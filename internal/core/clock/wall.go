@@ -9,8 +9,8 @@ import "time"
 // The monotonic clock may stand still while a machine is suspended, and the wall clock may be set
 // at any time. When the two disagree, times that were measured before prove nothing any longer.
 type Wall struct {
-	// offset is how far the wall clock is ahead of the monotonic one, in nanoseconds. It has been
-	// close to steady since steadySince.
+	// offset is how far the wall clock is ahead of the monotonic clock, in nanoseconds. Since the time steadySince,
+	// offset has stayed close to the value in the field steady.
 	offset, steady int64
 	steadySince    time.Duration
 	// driftedAt is when followDrift last adjusted steady.
@@ -18,7 +18,7 @@ type Wall struct {
 
 	// shortestTimeout is the shortest election timeout since the start.
 	shortestTimeout time.Duration
-	// drift is the fraction of a lease by which clocks may be wrong.
+	// drift is the tolerated clock error, as a fraction of the lease duration.
 	drift float64
 }
 
@@ -27,7 +27,7 @@ func NewWall(electionTimeout time.Duration, drift float64) Wall {
 	return Wall{shortestTimeout: electionTimeout, drift: drift}
 }
 
-// Retime records another election timeout.
+// Retime tells the Wall that the election timeout has changed.
 func (w *Wall) Retime(electionTimeout time.Duration) {
 	w.shortestTimeout = min(w.shortestTimeout, electionTimeout)
 }
