@@ -14,17 +14,17 @@ import (
 // one, and on a slow link no caller waits for another's round trip.
 
 const (
-	// MinPause is longer than a round trip in a data center, where larger batches gain more than a
-	// second request in flight does.
+	// MinPause is the shortest pause between two pipelined requests. It is longer than a round trip in a data center,
+	// because on such a network larger batches gain more than a second request in flight.
 	MinPause = 2 * time.Millisecond
 	// pausesPerTrip is how many requests may be sent per round trip, so a caller waits for at most a sixteenth of a
 	// round trip.
 	pausesPerTrip = 16
-	// MaxInFlight bounds the batches, and the requests for a read index, that a follower has in
-	// flight. It is part of the protocol: a leader remembers as many replies.
+	// MaxInFlight limits how many batches a follower has in flight, and how many read index requests. It is part of
+	// the protocol, because a leader remembers the replies to that many batches.
 	MaxInFlight = 64
 
-	// notDue is the time of something that waits for an input, and not for the clock.
+	// notDue is the deadline of an action that waits for an input instead of a timer.
 	notDue = time.Duration(math.MaxInt64)
 )
 

@@ -124,8 +124,9 @@ func (r *Receiver) Idle() bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return len(m.waiting) > 0 })
 }
 
-// member returns the record of a member's batches, and creates it if necessary. Records of removed members are
-// dropped only once they are as many as the members, because a removed member may return and ask for its replies.
+// member returns the record of a member's batches, and creates the record if necessary. A removed member may return
+// and ask for its replies. So the records of removed members are dropped only when there are twice as many records as
+// members.
 func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 	if at := slices.IndexFunc(r.members, func(m *member) bool { return m.id == id }); at >= 0 {
 		return r.members[at]
@@ -180,11 +181,12 @@ type member struct {
 // still ask for, and is never empty.
 type batchReplies []keptReply
 
-// MaxStarts is for how many starts of a member the replies are kept.
+// MaxStarts limits the replies that a leader keeps for one member to those of the member's last MaxStarts starts.
 const MaxStarts = 64
 
-// maxUnanswered bounds the commands in the earlier replies to one Sender. It is twice the number that a member
-// accepts at a time, so only a sender that breaks the protocol loses replies.
+// maxUnanswered limits how many commands the stored replies to one Sender may cover. Beyond the limit, the earlier
+// replies are dropped. It is twice the number of commands that a member accepts at a time, so only a sender that
+// breaks the protocol reaches it.
 const maxUnanswered = 1 << 16
 
 // start returns a sender's position in starts, and the number of its last appended batch. It returns -1 and 0 for an

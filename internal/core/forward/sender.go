@@ -34,7 +34,7 @@ type queued struct {
 	message.Command
 }
 
-// batch is a batch in flight.
+// batch is a numbered list of commands that was sent to the leader.
 type batch struct {
 	seq      uint64
 	commands []message.Command
@@ -101,7 +101,9 @@ func (s *Sender) nextAt(l *Link) time.Duration {
 	oldest := s.sent[0].sentAt
 	at := max(l.Now, AfterPause(oldest, s.sent[len(s.sent)-1].sentAt))
 	if at-oldest > 2*s.roundTrip {
-		return notDue // the leader may be dead, and only unsent commands are safe to retry
+		// The replies are late, so the leader may be dead. Keep the commands, because only unsent ones are safe to
+		// retry.
+		return notDue
 	}
 	return at
 }
@@ -139,8 +141,8 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	return b
 }
 
-// message builds the message for s.sent[i], which is a query if commands is nil. It returns nil if the leader's
-// release could not be told that other batches come first.
+// message builds the message for the batch s.sent[i]. If commands is nil, the message is a query about the batch. It
+// returns nil if earlier batches are in flight and the leader's release does not support pipelining.
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
 	if i > 0 && !l.Pipelines {
 		return nil
