@@ -12,9 +12,10 @@ import (
 // support. Each side hashes the group and term of every support, and sends the XOR of the hashes as a digest. If the
 // digests differ, the Hosts also send one digest for each of 256 buckets of groups, to narrow down the group.
 
-// The two Hosts record a group's support at different times, so digests often differ for a moment. If a bucket
-// differs by exactly one group's hash for singleAfter, that group rechecks its support. If a bucket differs in any
-// way for bucketAfter, all its groups recheck. A recheck costs a healthy group one round of heartbeats.
+// The two Hosts record a group's agreement to rely on their heartbeats (its support) at different times, so digests
+// often differ for a moment. If a bucket differs by exactly one group's hash for singleAfter, that group rechecks its
+// support. If a bucket differs in any way for bucketAfter, all its groups recheck. A recheck costs a healthy group one
+// round of heartbeats.
 const (
 	singleAfter = 2 // in heartbeat intervals
 	// bucketAfter is in election timeouts. It is long enough for the recheck of a single group to finish first.
@@ -33,11 +34,11 @@ type difference struct {
 	by uint32
 	// since is when the bucket began to differ, or when all its groups were last rechecked.
 	since time.Duration
-	// bySince is when by last changed, or when a recheck was last due.
+	// bySince is when the field by last changed, or when a recheck was last due.
 	bySince time.Duration
 }
 
-// toggle adds a group and its term to the digest, or removes them if they are in it.
+// toggle adds a group and its term to the digest. If the digest already contains that pair, toggle removes it.
 func (d *digest) toggle(l *Links, term raft.Term) {
 	d.sum ^= l.supportHash(term)
 	d.buckets[l.bucket()] ^= l.supportHash(term)
@@ -52,13 +53,14 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 		return
 	}
 	if b.Buckets == nil {
-		return // the peer sends its buckets once it has seen the difference too
+		return // the peer will send its bucket digests once it notices that the digests differ
 	}
 	if d.differs == nil {
 		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
-	if !t.Self().Stalled { // waiting longer would not help a stalled process
+	// Allow for this process's own lag too, unless it is stalled: waiting longer would not help then.
+	if !t.Self().Stalled {
 		queues += 2 * t.lag
 	}
 	for i := range d.differs {

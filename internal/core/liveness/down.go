@@ -2,8 +2,8 @@ package liveness
 
 import "github.com/jraft-go/jraft/raft"
 
-// Down reports whether a peer process is down. Any goroutine may call it. It may be true for a
-// while of a live peer with which this process has ceased to share groups.
+// Down reports whether a peer process is down. Any goroutine may call it. After this process stops sharing groups with
+// a live peer, Down may wrongly return true for that peer for a while.
 func (t *Table) Down(id raft.PeerID) bool {
 	p := t.peer(id)
 	if p == nil {

@@ -49,12 +49,12 @@ func (l *Links) Close() {
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
 
-// Announce tells all peers that a member has started without knowing its group's members. Sleeping leaders that
-// consider their follower in this process down then probe it.
+// Announce tells all peers that a member has started without knowing its group's members. A sleeping leader that
+// believes its follower in this process to be down then probes that follower.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
-// Greet sends Host heartbeats to a peer that has sent none, so that the link comes up if it runs.
-// The caller knows that the peer can decode them.
+// Greet starts sending Host heartbeats to a peer that has sent none, so that the link comes up if the peer is running.
+// The caller must know that the peer can decode Host heartbeats.
 func (l *Links) Greet(peer raft.Peer) {
 	t := l.table
 	t.mu.Lock()
@@ -102,7 +102,8 @@ func (l *Links) SetWatches(watches []Watch) bool {
 		if watch.Term != 0 {
 			p.isHost = true
 			p.digest.toggle(l, watch.Term)
-			// One group's wrong address must not cut off the others.
+			// Keep the address of a working link, so that a wrong address in one group does not cut off the other
+			// groups. Only an address that the peer gave for itself is always replaced.
 			if watch.Addr != "" && (!p.link.Up || p.selfNamed) {
 				p.addr, p.selfNamed = watch.Addr, false
 			}

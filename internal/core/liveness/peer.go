@@ -17,8 +17,9 @@ const (
 	latenessMargin   = 4
 	// Each heartbeat reduces the recorded lateness by 1/latenessDecay. By default that halves it in about a minute.
 	latenessDecay = 1024
-	// The groups are woken after pingStep election timeouts without a ping, and again after twice that time: once
-	// before the health check would report the stream, and once after.
+	// pingStep is a number of election timeouts. When a peer's pings stop, the groups are woken after pingStep, and
+	// again after twice that time. The first wake-up comes before the health check would report the stream as broken,
+	// and the second comes after.
 	pingStep = 4
 	// clockStep is how far a peer's wall clock must shift before the groups are woken.
 	clockStep = time.Second
@@ -107,7 +108,7 @@ type news struct {
 
 type pingNews struct {
 	worked bool
-	steps  time.Duration // the time without a ping, in units of pingStep
+	steps  time.Duration // the time without a ping, in multiples of pingStep election timeouts; at most 2
 }
 
 func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
@@ -124,7 +125,7 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	p := t.peer(m.From)
 	switch b := m.Body.(type) {
 	case *message.HostHeartbeat:
-		// An unknown peer is answered: it may lead groups of which this process has lost its data.
+		// Accept a heartbeat from an unknown peer too. That peer may lead groups whose data this process has lost.
 		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
 			t.onHeartbeat(t.ensurePeer(m.From), b)
 		}
@@ -143,7 +144,8 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
 		return // a newer heartbeat has already arrived
 	case b.Addr == "" && p.addr == "":
-		return // the link can't come up without an address to reply to, which the peer will send soon
+		// The link can't come up without the peer's address. The peer will send its address soon.
+		return
 	case b.Run != k.Run:
 		p.formerRun, p.heard, p.last = k.Run, false, message.HostHeartbeat{}
 	default:

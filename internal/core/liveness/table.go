@@ -48,7 +48,7 @@ type Levels struct {
 	DiskFull bool
 }
 
-// Output is what must be done. The next Tick reuses the slices.
+// Output lists the work that the caller of Tick must carry out. The next Tick reuses the slices.
 type Output struct {
 	Messages []Outgoing
 	// Wake lists the groups that need a turn.
@@ -79,7 +79,7 @@ type Table struct {
 	// lag is the recent peak of Levels.Lag.
 	lag time.Duration
 
-	// oldest is when the oldest unfinished work was queued, and advancedAt is when oldest last moved forward.
+	// oldest is when the oldest unfinished work was queued. advancedAt is when the field oldest last increased.
 	oldest, advancedAt time.Duration
 
 	joined atomic.Bool // see [Links.Announce]
@@ -189,7 +189,8 @@ func (t *Table) publishSelf(l Levels) {
 	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
 		t.oldest, t.advancedAt = oldest, t.now
 	}
-	// Work that waits long but gets done means overload, not a stall. Moving all leaders would add to the load.
+	// Work that waits long but gets done means overload, not a stall. Reporting a stall would make all leaders in this
+	// process transfer leadership, which would add to the load.
 	stalled := min(l.Lag, t.now-t.advancedAt) >= stalledAfter*t.o.ElectionTimeout
 	self := &Self{Run: t.o.Run, Lag: t.lag, Stalled: stalled, DiskFull: l.DiskFull}
 	t.lag = min(t.lag, stalledAfter*t.o.ElectionTimeout) * 3 / 4
@@ -236,7 +237,9 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	}
 	send(b)
 	if p.link.Up && t.now >= p.pingAt {
-		if t.now-p.link.Since >= t.o.ElectionTimeout { // ping with every heartbeat at first, because early pings may not count
+		// A ping that is sent just after the link came up may not count. So during the link's first election timeout,
+		// every heartbeat comes with a ping.
+		if t.now-p.link.Since >= t.o.ElectionTimeout {
 			p.pingAt = t.now + t.o.ElectionTimeout
 		}
 		send(&message.Propose{})

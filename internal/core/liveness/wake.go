@@ -5,15 +5,17 @@ import (
 )
 
 // A change in a peer's state concerns thousands of groups, and each group's turn may start an election. So groups are
-// woken in batches, as fast as the processes keep up, and callers don't have to wait behind them.
+// woken in batches, only as fast as the processes can handle them. Callers then don't have to wait behind thousands of
+// turns.
 const (
 	wakeSteps = 10 // batches per heartbeat interval
-	// wakeBatch is the size of the first batch, which by default wakes 6,400 groups per second. Each later batch may
-	// grow by wakeBatch, up to wakeBatchMost. Growth is gradual because a batch's cost shows in the lag only several
-	// steps later.
+	// wakeBatch is the size of the first batch. With the default heartbeat interval, batches of this size wake 6,400
+	// groups per second. Each later batch may grow by wakeBatch, up to wakeBatchMost. Growth is gradual because a
+	// batch raises the measured lag only several steps later.
 	wakeBatch     = 64
 	wakeBatchMost = 10 * wakeBatch
-	// wakeBatchLagging is the batch at a lag of one heartbeat interval. It falls as the lag rises.
+	// wakeBatchLagging is the batch size when this process lags by one heartbeat interval. With more lag, batches are
+	// smaller still.
 	wakeBatchLagging = 16
 )
 
@@ -43,8 +45,8 @@ func (t *Table) wakeIf(concerned func(*Links) bool) {
 	}
 }
 
-// wakeWatchers queues the groups that watch a peer. Those that watch no other peer go first: they
-// follow it, and may need another leader. A leader that has lost a follower still serves.
+// wakeWatchers queues the groups that watch peer p. Groups that watch only p go first, because p is their leader, and
+// they may need to elect another. Groups that have only lost a follower can still serve.
 func (t *Table) wakeWatchers(p *peer) {
 	t.wakeIf(func(l *Links) bool { return len(l.watches) == 1 && l.watch(p.id) != nil })
 	t.wakeIf(func(l *Links) bool { return l.watch(p.id) != nil })
@@ -68,8 +70,8 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	}
 }
 
-// nextBatch returns how many groups to wake now. More than wakeBatch are woken only while the peers
-// keep up as well, because they have to answer: no process may lag by half a heartbeat interval.
+// nextBatch returns how many groups to wake now. The peers have to answer the woken groups, so their lag counts too: a
+// batch exceeds wakeBatch only while every process lags by less than half a heartbeat interval.
 func (t *Table) nextBatch(lag time.Duration) int {
 	interval := t.o.HeartbeatInterval
 	if lag >= interval {
