@@ -13,7 +13,8 @@ import (
 // member captures its state when it applies that entry, and reports the digest once it is computed. The second entry
 // has the result. Commands continue in between, and any leader can finish a comparison that another began.
 
-// slowDigest limits the wait for the remaining members' digests, as a multiple of the time that the majority took.
+// slowDigest limits how long the leader waits for the remaining digests once a majority has answered. The limit is
+// slowDigest times the time that the majority took.
 const slowDigest = 10
 
 // LastComparison returns the time from which a leader schedules the next comparison. It includes the leader's own
@@ -77,7 +78,7 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 	v := raft.Verification{Index: before.Pending}
 	for _, p := range conf.Members() {
 		own, differs, outvoted := digests[p.ID], false, false
-		for _, other := range digests { // order: it only asks whether there is one
+		for _, other := range digests { // order: the loop only checks whether any digest differs
 			if own != nil && other.Version == own.Version && other.Digest != own.Digest {
 				differs, outvoted = true, outvoted || other.Digest == right
 			}

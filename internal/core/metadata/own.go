@@ -23,7 +23,8 @@ type Own struct {
 
 	// withheld is how far the member keeps the group's version below its own.
 	withheld uint32
-	// tellUntil is how long the member keeps waking a sleeping leader to report that withheld has decreased.
+	// tellUntil is set when the field withheld decreases. Until that time, the member keeps waking a sleeping leader
+	// to report the higher version that it now allows.
 	tellUntil time.Duration
 
 	// digest is the newest digest of the member's state.
@@ -55,8 +56,8 @@ func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
-// Waits reports whether the member waits for a configuration with new metadata. It does not wait merely because its
-// recorded version is above the group's, since an upgrade may take days.
+// Waits reports whether the member waits for a configuration with new metadata. A member whose recorded version is
+// above the group's does not count as waiting for that reason, because an upgrade may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -72,7 +73,7 @@ func sameDescription(a, b raft.Description) bool {
 }
 
 // Withhold keeps the group's version at least the given number below the member's. If that allows a higher version
-// than before, the member keeps reporting so until tellUntil.
+// than before, the member keeps reporting that version until the time tellUntil.
 func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	if versions < o.withheld {
 		o.tellUntil = tellUntil
@@ -113,9 +114,10 @@ func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck requests a state comparison if the last one did not confirm this member's state. The member may have
-// been rebuilt since it was marked as diverged, or have lost that mark by being removed and added. The member asks
-// once it has caught up after its start, and again whenever the mark is cleared.
+// RequestRecheck requests a state comparison if the last one did not confirm this member's state. The recorded result
+// may be out of date: the member may have been rebuilt since it was marked as diverged, or it may have lost that mark
+// by being removed and added again. The member asks once it has caught up after its start, and again whenever the mark
+// is cleared.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

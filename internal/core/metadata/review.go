@@ -73,8 +73,8 @@ func setDescription(conf *raft.Configuration, d raft.Description) {
 	}
 }
 
-// maxConfigurationBytes bounds a configuration with metadata. Decoders take 64 KiB, including the
-// message.
+// maxConfigurationBytes limits the size of a configuration with its metadata. Decoders accept at most 64 KiB, and the
+// message around the configuration must fit in that too.
 const maxConfigurationBytes = 60 << 10
 
 // MaxBytes returns the size limit of a configuration with metadata. maxEntryBytes is the largest entry that a message
@@ -95,7 +95,7 @@ func Trim(next *raft.Configuration, maxBytes int) {
 	}
 	tooLarge := func() bool { return len(raft.EncodeConfiguration(*next)) > maxBytes }
 	if tooLarge() {
-		next.Descriptions, next.Schemas = nil, nil // the members report again
+		next.Descriptions, next.Schemas = nil, nil // the members will report this metadata again
 	}
 	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Disputed, &v.Diverged} {
 		for len(*list) > 1 && tooLarge() {

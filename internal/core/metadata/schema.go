@@ -8,9 +8,10 @@ import (
 
 // This file records in a configuration which commands each member's program can decode: its schema.
 //
-// A configuration stores each schema once, the oldest program's first. That is the order in which they were recorded,
-// except that a member's first report does not imply a newer program. So among a new group's voters, the majority's
-// schema precedes that of a canary that happens to lead.
+// A configuration stores each distinct schema once, ordered from the oldest program to the newest. A schema that is
+// recorded later normally counts as newer. A member's first report is an exception, because it does not show that the
+// program was upgraded. So in a new group the majority's schema comes first, even if the first leader runs a newer
+// program.
 
 // SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {

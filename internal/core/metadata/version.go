@@ -8,16 +8,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The version of a group is one that all its state machines understand. It never falls. So a member
-// that knows a version to be committed may propose commands that need it, without asking anybody:
-// they follow that configuration in the log, and a program that is too old stops there.
+// The group's version is a state machine version that all members understand. It never decreases. So once a member
+// knows that a version is committed, it may propose commands that need that version without asking anybody. In the log
+// those commands follow the configuration that raised the version, and a program that is too old stops at that
+// configuration.
 
 // raiseVersion raises the group's version to the lowest that any member allows, and reports whether it did. Every
 // member must have reported recently. Its recorded description is not enough, because a member that is down may be in
 // the middle of a downgrade.
 func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
-	for id, r := range h.Reports { // order: it takes the minimum
+	for id, r := range h.Reports { // order: the loop only computes a minimum
 		if next.IsWitness(id) { // a witness has no state machine
 			continue
 		}
@@ -33,8 +34,8 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	return true
 }
 
-// ErrVersion explains to the caller of a command that the group has a lower version than it needs.
-// The configuration is the newest one, and hosted says whether the member is in a Host.
+// ErrVersion returns the error for a command that needs a higher version than the group has. conf is the newest
+// configuration, and hosted says whether the member runs in a Host.
 func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error {
 	var lagging []string
 	for _, p := range conf.Members() {
@@ -46,7 +47,8 @@ func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error 
 	if hosted {
 		advice += ", and no process that shares a group with one of them runs the earlier program"
 	}
-	if conf.Life == 0 { // there are no descriptions yet, so upgraded members would be named, too
+	// Without a life ID the configuration has no descriptions, so lagging would list the upgraded members too.
+	if conf.Life == 0 {
 		advice = "members tell their versions only once none runs an earlier release of this library: " +
 			"finish that upgrade"
 	} else if len(lagging) > 0 {
