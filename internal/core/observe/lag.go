@@ -9,21 +9,22 @@ import (
 // Lag says how well one index keeps up with another, such as a member's applied index with the
 // commit index. It is measured in time, because a number of entries means nothing without the load.
 type Lag struct {
-	// CaughtUp is set once the index has reached some earlier value of its goal.
+	// CaughtUp is set once the trailing index has reached a value that its goal had at some earlier measurement.
 	CaughtUp bool
-	// Behind is a lower bound on how long the index takes to reach a value of its goal.
+	// Behind is a lower bound on the time between the goal reaching a value and the trailing index reaching that
+	// value.
 	Behind time.Duration
 	// Stalled is how long the index has been behind without advancing.
 	Stalled time.Duration
 }
 
-// lagMeter measures a [Lag] in laps. A lap ends when the index reaches the value that its goal had
-// when the lap began. So an index that trails a moving goal closely has a small lag, although it
-// never equals it.
+// lagMeter measures the [Lag] of an index behind a moving goal, in laps. A lap ends when the index reaches the value
+// that the goal had when the lap began. So an index that follows the goal closely has a small lag, even if it never
+// equals the goal.
 type lagMeter struct {
 	Lag
 	begun       bool
-	index, goal raft.Index // the last measurement
+	index, goal raft.Index // the values at the last measurement
 	movedAt     time.Duration
 
 	lapEnd           raft.Index

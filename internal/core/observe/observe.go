@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Log is how far a leader's log has come.
+// Log holds the last index and the commit index of a leader's log.
 type Log struct {
 	Last, Commit raft.Index
 	// Current is set once an entry of the leader's term is committed. Before then, the commit index may be far too
@@ -31,7 +31,7 @@ type Self struct {
 	pingAt time.Duration
 }
 
-// In returns s, after resetting it if its measurements are from another term.
+// In returns the receiver s. If s holds measurements from a different term, In resets it first.
 func (s *Self) In(term raft.Term) *Self {
 	if s.term != term {
 		*s = Self{term: term}
@@ -61,7 +61,8 @@ func (s *Self) TakePing(now, interval time.Duration) bool {
 	return true
 }
 
-// Skip leaves out the time since the last measurement, in which there was nothing to do.
+// Skip excludes the time since the last measurement from the lags. The caller uses it when the member was idle for
+// that time.
 func (s *Self) Skip(now time.Duration) {
 	s.apply.skip(now)
 	s.commit.skip(now)
@@ -114,7 +115,8 @@ func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
 	}
 }
 
-// TakePing reports whether a follower that has the whole log is to be pinged now.
+// TakePing reports whether the leader should now ping the follower, which must have the whole log. If so, it schedules
+// the next ping.
 func (f *Follower) TakePing(now, interval time.Duration) bool {
 	if now < f.pingAt || f.entries.worked && now-f.entries.at < interval {
 		return false
@@ -123,7 +125,7 @@ func (f *Follower) TakePing(now, interval time.Duration) bool {
 	return true
 }
 
-// Skip is [Self.Skip].
+// Skip excludes the idle time since the last measurement from the follower's lags, like [Self.Skip].
 func (f *Follower) Skip(now time.Duration) {
 	f.log.skip(now)
 	f.apply.skip(now)
