@@ -44,8 +44,9 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
-// ImportedHeld is [Imported] for the backup of a held group, and has another origin. Holding a backup changes its state,
-// but not its position, so members that were given it with and without the hold would otherwise form one group.
+// ImportedHeld is like [Imported], but for a backup that is marked to hold the group (see snapshot.HoldExport). It
+// returns a different origin than Imported. The mark changes the backup's state but not its log position. With equal
+// origins, members that imported the marked backup and members that imported the unmarked one would form one group.
 func ImportedHeld(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first = Imported(first, backup)
 	first.Origin = first.Origin%math.MaxUint32 + 1 // the next number that is not 0

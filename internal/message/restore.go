@@ -15,7 +15,7 @@ type RestoreChunk struct {
 	ID     uint64 // identifies the restore; chosen at random
 	Number uint32 // starts at 0
 	// Last means that the backup is complete, with Bytes bytes and the checksum Sum. The last chunk is never also the
-	// first: the first chunk begins a restore, and a duplicate of the last must not begin another.
+	// first chunk. A first chunk begins a restore, and a duplicate of the last chunk must not begin a second restore.
 	Last  bool
 	Bytes uint64
 	Sum   uint32
