@@ -68,8 +68,8 @@ var msgpack = sync.OnceValue(func() *codec.MsgpackHandle {
 	return h
 })
 
-// Encoders and decoders are pooled, because each takes more memory than a configuration, and starting a group needs
-// dozens. One that has returned an error is not reused.
+// Encoders and decoders are pooled, because each takes more memory than a configuration, and starting a group uses
+// dozens of them. An encoder or decoder that has returned an error is not reused.
 var (
 	encoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), msgpack()) }}
 	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, msgpack()) }}

@@ -83,8 +83,8 @@ var (
 	// program is too old for its group. See node.Options.Version.
 	ErrVersion = errors.New("version too old")
 
-	// Another member or a data directory belongs to another cluster or group, or a member may not do
-	// what it asks for.
+	// ErrWrongCluster means that another member or a data directory belongs to a different cluster or group.
+	// ErrNotAllowed means that a member has made a request that it is not allowed to make.
 	ErrWrongCluster = errors.New("wrong cluster")
 	ErrNotAllowed   = errors.New("not allowed for this member")
 )
