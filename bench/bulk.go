@@ -47,7 +47,7 @@ func (b *bulk) Apply(e raft.Entry) any {
 	return nil
 }
 
-// write replaces the file. A saver that reads the old one is not affected.
+// write replaces the file. A saver that reads the old file is not affected.
 func (b *bulk) write(from io.Reader) error {
 	f, err := os.Create(b.path() + ".new")
 	if err != nil {
@@ -74,7 +74,8 @@ type bulkSaver struct {
 	commands uint64
 }
 
-// Save streams the state, like a state machine that has it in memory. It does not link the file.
+// Save copies the state into the snapshot's stream, as an in-memory state machine would. It does not link the file into
+// the snapshot.
 func (s *bulkSaver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	if err := binary.Write(w, binary.BigEndian, s.commands); err != nil {
 		return err

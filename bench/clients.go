@@ -113,7 +113,7 @@ func (c *clients) do(r request) (a answer, err error) {
 	return answer{Written: uint64(r.Count)}, err
 }
 
-// httpStore is Go's usual client, with a pool that keeps the connections of all clients.
+// httpStore sends requests with net/http's client. Its pool is large enough to keep every client's connection open.
 type httpStore struct {
 	url    string
 	client *http.Client

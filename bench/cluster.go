@@ -69,8 +69,8 @@ func (c *cluster) relaunch(member int, o options) error {
 	return c.start(member, o)
 }
 
-// launch starts the process of one more member. A proxy delays data that is sent to the member by there, and data that
-// the member returns on those connections by back.
+// launch starts the process of one more member, and may put a proxy in front of it. The parameter there is the proxy's
+// delay for data sent to the member, and back is its delay for the member's responses.
 func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 	p, err := startMember(c.system, fmt.Sprintf("n%d", len(c.members)+1), o)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *cluster) leader() (*process, error) {
 const tries = 3
 
 // run measures a cell, and retries if the measurement fails, as it does when the leader changes. It does not retry a
-// timeline, because that would hide the longest pauses, which cause elections.
+// timeline, because the longest pauses cause elections, and a retry would hide those pauses.
 func (c *cluster) run(one cell, o options) (m measurement, err error) {
 	for range tries {
 		var p *process

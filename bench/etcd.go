@@ -42,8 +42,8 @@ type etcd struct {
 	quit   chan struct{}
 	ending sync.WaitGroup
 
-	// Only the run loop uses waiting, term, kept and reads. The channels in waiting belong to the uncommitted
-	// proposals. Proposals commit in that order, because only one member has clients.
+	// Only the run loop uses waiting, term, kept and reads. waiting has a channel for each uncommitted proposal. The
+	// proposals commit in the order of that slice, because only one member has clients.
 	waiting []chan error
 	term    uint64 // the term of the proposals in waiting
 	kept    uint64 // the index at which the in-memory log was last compacted
@@ -255,7 +255,7 @@ func (s *etcd) drain() error {
 }
 
 // follow records whether this member leads. If the term has changed or the leader is lost, it fails the pending reads
-// and proposals, whose outcome is unknown.
+// and proposals. The outcome of those proposals is unknown.
 func (s *etcd) follow() {
 	now := s.raft.BasicStatus()
 	s.leading.Store(now.RaftState == eraft.StateLeader)

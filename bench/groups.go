@@ -28,8 +28,8 @@ type fleet struct {
 	o      options
 	result groupsResult
 
-	// written and unknown count the acknowledged and the failed writes that opState of the running processes does not
-	// report.
+	// written and unknown count the acknowledged and the failed writes that opState does not report, such as the writes
+	// of a killed process.
 	written, unknown uint64
 }
 

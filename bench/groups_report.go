@@ -17,8 +17,8 @@ type groupsColumn struct {
 	results []groupsResult
 }
 
-// runGroups measures one fleet at a time, because the idle groups of one fleet would disturb another. It runs all
-// systems with the first number of groups, and only the first system and the baseline with the other numbers.
+// runGroups measures one fleet at a time, because the idle groups of one fleet would disturb another. Every system runs
+// with the first group count in o.groups. Only the first system and the baseline also run with the other counts.
 func runGroups(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
 		idle: idleShare()}

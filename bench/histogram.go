@@ -8,7 +8,7 @@ import (
 const (
 	stepBits = 7 // 128 buckets for each doubling, so values are accurate to 0.4 %
 	steps    = 1 << stepBits
-	maxShift = 32 // the highest bucket is for 2^39 ns, about nine minutes, and more
+	maxShift = 32 // the highest bucket counts all durations from 2^39 ns (about nine minutes) up
 )
 
 // histogram counts durations. Its size is fixed, because the benchmark measures allocations. It is

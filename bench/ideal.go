@@ -32,8 +32,8 @@ type ideal struct {
 	calls   sync.Pool
 }
 
-// idealBatch is a batch of commands. Its frame has the length of the rest, the batch number, and each command preceded
-// by its length.
+// idealBatch is a batch of commands. Its frame starts with the number of bytes that follow. Then come the batch number
+// and the length-prefixed commands.
 type idealBatch struct {
 	number  uint64
 	frame   []byte

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// installCommand measures how a member catches up with its group: by the log, and by a large
-// snapshot. It kills both sides of an install, too.
+// installCommand is the subcommand that measures how a member catches up, both from the log and from a large snapshot.
+// It also kills the receiver and the sender during a snapshot install.
 const installCommand = "install"
 
 // installer is a group whose third member falls behind.
@@ -85,7 +85,7 @@ func runInstall(args []string, out, usage io.Writer) error {
 	return err
 }
 
-// inNewGroup runs steps in a group whose third member is down, and removes its data.
+// inNewGroup runs steps in a new group whose third member is down. Afterwards it removes the group's data.
 func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error) (err error) {
 	third := cmp.Or(g.third, g.o.dir)
 	if g.o.dir, err = os.MkdirTemp(g.o.dir, "jraft-bench-"); err != nil {
@@ -119,7 +119,7 @@ func (g *installer) startLate() error {
 	return g.relaunch(late, options{dir: g.third, limit: g.o.limit})
 }
 
-// catchUp writes while one member is down, and measures how it catches up.
+// catchUp writes while one member is down, and measures how fast that member catches up after a restart.
 func (g *installer) catchUp(leader *process) error {
 	target, err := leader.askEach(request{Op: opFill, Count: g.entries}, request{Op: opStatus})
 	if err = cmp.Or(err, g.relaunch(late, g.o)); err != nil {
@@ -158,8 +158,8 @@ func (g *installer) writes(leader *process, when string, step func() error) (tim
 	return took.Round(time.Millisecond), err
 }
 
-// save has the leader take a snapshot while clients write. It compares that with what the disk
-// allows: a file of the same size, written and synced.
+// save has the leader take a snapshot while clients write. It compares the time with that of writing and syncing a
+// plain file of the same size.
 func (g *installer) save(leader *process) error {
 	var errs [4]error
 	var plain, took time.Duration
@@ -226,7 +226,7 @@ func (g *installer) install(leader *process) error {
 	return cmp.Or(err, sameFile(leader, g.members[late]))
 }
 
-// kills kills the follower and then the leader during an install, which has to complete.
+// kills kills the follower and then the leader during a snapshot install, and checks that the install still completes.
 func (g *installer) kills(leader *process) error {
 	other := g.members[0]
 	if other == leader {

@@ -86,8 +86,8 @@ func atOnce(writers *[members]syncWriter, end time.Time) {
 	}
 }
 
-// free lets each writer continue as soon as it is done. So the disk always has three syncs pending that started at
-// different times, as with members that share a disk.
+// free lets each writer continue as soon as its own sync is done. So the disk always has three syncs pending that
+// started at different times, as with members that share a disk.
 func free(writers *[members]syncWriter, end time.Time) {
 	var all sync.WaitGroup
 	for i := range writers {

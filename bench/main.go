@@ -103,8 +103,8 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	return writeTable(out, all)
 }
 
-// measureAll starts the systems, measures all rounds, and stops them again. Even idle, their
-// processes would make the machine look busy to the report.
+// measureAll starts the systems, measures all rounds, and stops them again. It must stop them, because even idle
+// members would make the report describe the machine as busy.
 func measureAll(o options, out, progress io.Writer) (all []measurement, err error) {
 	var clusters []*cluster
 	defer func() {
@@ -161,9 +161,9 @@ func openLines(o options, out io.Writer) (*json.Encoder, func() error, error) {
 	return json.NewEncoder(f), f.Close, nil
 }
 
-// measureRound measures the machine, and then each cell in all systems before the next cell: so a
-// disturbance affects all systems. Their order is shuffled, because a measurement also depends on
-// what ran before it.
+// measureRound measures the machine's limits, and then the cells. It measures a cell in all systems before it starts
+// the next cell, so that a disturbance affects all systems alike. It shuffles the order of the systems, because a
+// measurement also depends on what ran before it.
 func measureRound(
 	o options, clusters []*cluster, round int, lines *json.Encoder,
 ) (all []measurement, err error) {

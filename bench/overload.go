@@ -53,7 +53,8 @@ type overloaded struct {
 	terms [2]uint64
 	// alone is the median latency of a single client before the flood.
 	alone time.Duration
-	// back is the time from the end of the flood until that latency had recovered, or -1 if it did not recover.
+	// back is the time from the end of the flood until a single client's latency had recovered, or -1 if it did not
+	// recover.
 	back time.Duration
 }
 
@@ -215,8 +216,9 @@ func medianTook(all []single) time.Duration {
 // be fast by luck.
 const recoveryWindow = 20
 
-// recoveryTime returns the send time of the first command that took at most twice the usual time, as did the median of
-// the recoveryWindow commands from there on. It returns -1 if there is no such command.
+// recoveryTime returns the send time of the first command at which the latency has recovered, or -1 if there is none.
+// Both that command and the median of the recoveryWindow commands that start with it must take at most twice the usual
+// time.
 func recoveryTime(all []single, usual time.Duration) time.Duration {
 	for i := range len(all) - recoveryWindow + 1 {
 		if all[i].Took <= 2*usual && medianTook(all[i:i+recoveryWindow]) <= 2*usual {

@@ -52,8 +52,8 @@ func formatSize(bytes int) string {
 const defaultCells = "128x1,128x16,128x64,128x256,128x1024,16x1024,1024x1024,16384x64," +
 	"r1,r64,r256,m128x64"
 
-// parseCells reads a list like "128x64,r64,m128x64": bytes x clients of writes, readers, and a
-// mix of both.
+// parseCells parses a list like "128x64,r64,m128x64". There, 128x64 means 64 clients that write 128 bytes, r64 means 64
+// readers, and the prefix m mixes reads with the writes.
 func parseCells(list string) (cells []cell, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		c, err := parseCell(strings.TrimSpace(text))

@@ -30,7 +30,8 @@ var regionRows = []struct {
 	{"write through a follower", cell{kindWrite, 128, 64}, true},
 }
 
-// bulkCell keeps two replication windows of bytes in flight, because a write through a follower takes two round trips.
+// bulkCell keeps 8 MiB in flight, which is twice the default replication window, because a write through a follower
+// takes two round trips.
 var bulkCell = cell{kindWrite, 16 << 10, 512}
 
 const (
@@ -55,7 +56,7 @@ func (t *figures) add(title string, column []figure) {
 	}
 }
 
-// runRegions measures what distance costs, and removes its data.
+// runRegions measures how network distance affects a group, and then removes the data of the run.
 func runRegions(o options, out, progress io.Writer) (err error) {
 	root, err := os.MkdirTemp(o.dir, "jraft-bench-")
 	if err != nil {
@@ -130,7 +131,7 @@ func measureAdd(o options) (f figure, err error) {
 		return f, err
 	}
 	// The new voter sends its responses over its own, undelayed connections, so put the whole round-trip delay on the
-	// way to it.
+	// messages to that voter.
 	far, err := c.launch(o, o.delay, 0)
 	if err == nil {
 		_, err = c.members[members].ask(request{Op: opStart})

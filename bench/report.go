@@ -78,9 +78,9 @@ func (s section) show(o options, out io.Writer) error {
 	return s.write(o.write)
 }
 
-// write replaces the section's previous version, between the lines <!-- name --> and <!-- /name -->. It uses
-// PERFORMANCE.md in the directory docs if that has those lines, and otherwise bench/README.md. The picture goes into
-// docs, because the manual shows it too.
+// write replaces the section's previous version, between the lines <!-- name --> and <!-- /name -->. It edits
+// PERFORMANCE.md in the directory docs if that file has those lines, and otherwise bench/README.md. It writes the
+// section's picture to docs/images, because the manual shows the picture too.
 func (s section) write(docs string) error {
 	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	file := filepath.Join(docs, "PERFORMANCE.md")
@@ -116,7 +116,7 @@ type comparison struct {
 
 func compare(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
-		return wires[s].tls || s == nameBaseline // these show in ratios only
+		return wires[s].tls || s == nameBaseline // the report shows these systems only in ratios
 	})}
 	var groups []group
 	bars := slices.DeleteFunc(slices.Clone(p.systems), func(s string) bool { return s == nameIdeal })

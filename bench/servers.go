@@ -18,7 +18,7 @@ func isService(system string) bool {
 	return system == nameServiceClient || system != nameEtcdServer && slices.Contains(serverSystems, system)
 }
 
-// startClients starts the process with the clients, once all three servers answer them.
+// startClients waits until all three servers are ready, and then starts the clients' process.
 func (c *cluster) startClients(o options) (err error) {
 	for _, p := range c.members {
 		if err == nil && c.system != nameEtcdServer { // etcd's clients wait by themselves
@@ -44,7 +44,8 @@ func (c *cluster) fill(keys int) error {
 	return err
 }
 
-// withEtcd returns the options without etcd's server if that can't be run, and a sentence about it.
+// withEtcd removes etcd's server from the options if its program can't be run. It also returns a sentence for the
+// report, with etcd's version or the reason for skipping it.
 func withEtcd(o options, progress io.Writer) (options, string) {
 	at := slices.Index(o.systems, nameEtcdServer)
 	if at < 0 {

@@ -55,7 +55,8 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	// With no failed write, the members agree only if they have applied exactly as many as were acknowledged.
+	// No write may have failed, so c.agree requires that the members have applied exactly the acknowledged number of
+	// writes.
 	if err := cmp.Or(sustained(sent.Unknown, tried.Attempts), c.agree()); err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ type peer struct {
 	Addr string `json:"addr"`
 }
 
-// system is one member of a replicated system, in a process of its own. To measure another library,
-// implement system and add it to newSystem. The methods are called in this order; apply and read
-// concurrently, and as far as supports allows.
+// system is one member of a replicated system, in a process of its own. To measure another library, implement system
+// and add it to newSystem. The methods are called in the order below. The methods apply and read are called
+// concurrently, and only for the cells that the function supports accepts.
 type system interface {
 	// listen opens a port for the other members, on loopback.
 	listen(id, dir string) (addr string, err error)

@@ -46,8 +46,8 @@ const (
 	typeCell   = "cell"
 )
 
-// writeTable writes medians over the rounds. A ratio is the median of each round's ratio, because
-// the machine differs more between rounds than systems do within one.
+// writeTable writes medians over the rounds. A ratio is the median of each round's ratio, because the machine's speed
+// varies more between rounds than the systems differ within a round.
 func writeTable(out io.Writer, all []measurement) error {
 	var b strings.Builder
 	limits := only(all, func(m measurement) bool { return m.Type == typeLimits })
@@ -149,7 +149,8 @@ func toFloor(k key, all []measurement, limit func(measurement) float64) float64 
 	return ratios(k.in(all), limits, func(mine, m measurement) float64 { return mine.P50 / limit(m) })
 }
 
-// ratios returns the median of f over the rounds in which both were measured; 0 if there are none.
+// ratios returns the median of f over the rounds that occur in both mine and others. It returns 0 if there is no such
+// round.
 func ratios(mine, others []measurement, f func(mine, other measurement) float64) float64 {
 	var rs []float64
 	for _, m := range mine {

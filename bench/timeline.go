@@ -120,8 +120,8 @@ var latencyHead = fmt.Sprintf("| | median write, ms | "+
 	"longest write, ms: median of the rounds | in each round |\n"+
 	"|---|---|---|---|---|\n", longWrite.Milliseconds())
 
-// row is a line of the table below latencyHead. It names the longest write of every round, because
-// rare pauses are what a median hides.
+// row returns one row of the table whose header is latencyHead. It lists the longest write of every round, because a
+// median hides rare pauses.
 func (r rounds) row() string {
 	var each []float64
 	heldUp := 0

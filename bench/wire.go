@@ -43,7 +43,7 @@ func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
 // tlsKey is the fixed key of every certificate. The benchmark needs only the cost of TLS, not its protection.
 var tlsKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
-// certify makes a member's certificate, and that of its authority.
+// certify creates a member's certificate, and the CA certificate that signs it.
 func certify(id string) (leaf, authority *x509.Certificate, err error) {
 	sign := func(c, by *x509.Certificate) (*x509.Certificate, error) {
 		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
