@@ -42,9 +42,9 @@ func Majority(list []raft.Peer, has func(raft.PeerID) bool) bool {
 	return 2*n > len(list)
 }
 
-// Overlap reports whether every quorum of a shares a member with every quorum of b. It tries each way to split all
-// members in two: it must never happen that one side is a quorum of a and the other side one of b. A member with a
-// new data directory counts as a different member.
+// Overlap reports whether every quorum of a shares a member with every quorum of b. It tries every way to split the
+// members into two sides, and returns false if one side is a quorum of a while the other is a quorum of b. A member
+// with a new data directory counts as a different member.
 func Overlap(a, b *raft.Configuration) bool {
 	var all []raft.Incarnation
 	for _, c := range [...]*raft.Configuration{a, b} {
@@ -69,8 +69,8 @@ func Overlap(a, b *raft.Configuration) bool {
 	return true
 }
 
-// incarnationIn returns the incarnation that c, which is a or b, records for a member. A configuration from before
-// the first leader records none, so the other configuration's is used.
+// incarnationIn returns the incarnation that c records for a member. c must be either a or b. A configuration from
+// before the first leader records no incarnations, so the other configuration's record is used instead.
 func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:

@@ -41,7 +41,8 @@ type Member struct {
 	ShortOfRoom bool
 	// replies holds the member's last replies to forwarded commands.
 	replies []*message.ProposeReply
-	// refusals marks the refusal reasons that the member has received since it last had no command pending.
+	// refusals marks the reasons for which a leader has refused the member's forwarded commands. It is cleared when the
+	// member has no command pending.
 	refusals  [256]bool
 	proposals proposals
 
@@ -289,10 +290,9 @@ func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Ended runs the checkers for the end of a run. The members of the last configuration are up,
-// except for those that are lost for good, and have had the time to agree. For each of them, back
-// is what its store holds, applied is its applied index, and state is the hash of its state
-// machine.
+// Ended runs the checkers for the end of a run. The members of the last configuration are up, except for those that are
+// lost for good, and have had time to converge. The slices back, applied and state hold each member's stored data,
+// applied index and state machine hash.
 func (h *History) Ended(group []*Member, back []Shadow, applied []raft.Index, state []uint64) {
 	h.noLostWrite(group)
 	h.replicasAgree(group, back, applied, state)

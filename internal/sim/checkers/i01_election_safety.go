@@ -10,7 +10,7 @@ import (
 // The first member seen to lead a term is recorded as its leader. No other member may lead that
 // term after it, nor the same member once more: not after a restart, nor after it has stepped down.
 //
-// The record also keeps the leader's log as it grows. Other checkers compare with that.
+// The record also keeps the leader's log as it grows. Other checkers compare against that log.
 func (h *History) electionSafety(s *step) {
 	if s.after.Role != core.Leader {
 		h.ledBriefly(s)

@@ -8,10 +8,9 @@ import (
 // votesOnce is I2 (§5.2): each server will vote for at most one candidate in a given term. Figure 2
 // adds that the vote is on stable storage before it is announced.
 //
-// A vote is announced by a granting reply, or by a request for votes: a candidate votes for itself.
-// Both are compared with all votes that the member ever announced, across crashes, and with what
-// its disk holds at this moment. The log that a candidate claims to have must be on its disk, too:
-// it asks for votes because of it.
+// A vote is announced by a granting reply, or by a request for votes: a candidate votes for itself. Both messages are
+// compared with all votes that the member ever announced, across crashes, and with what its disk holds at this moment.
+// The log that a candidate claims to have must be on its disk, too, because voters decide by that claim.
 func (h *History) votesOnce(m *Member, msg *raft.Message) {
 	candidate := raft.PeerID("")
 	switch b := msg.Body.(type) {

@@ -9,8 +9,9 @@ import "github.com/jraft-go/jraft/raft"
 // When a leader moves its commit index, the disks of a quorum must hold its log up to there at that
 // very moment. The quorum is counted from the disks, not from what the leader was told.
 //
-// If the leader has appended a new configuration in the same step, either of the two may have
-// decided. The old one must then have decided at least up to its own entry.
+// If the leader has appended a new configuration in the same step, a quorum of either the old or the new configuration
+// is enough. If only the new one has a quorum, the old configuration's own entry must be committed, or durable on an
+// old quorum.
 func (h *History) commitDurable(s *step, i raft.Index, term raft.Term) {
 	onQuorum := func(c *raft.Configuration, i raft.Index) bool {
 		chain := s.m.Current.chain(i)

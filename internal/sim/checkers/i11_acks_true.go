@@ -38,10 +38,9 @@ func (h *History) acksTrue(m *Member, msg *raft.Message) {
 	}
 }
 
-// ackTrue checks one acknowledged index. The term must be durable with it: after a crash back into
-// an earlier term, the leader of that term could truncate what is acknowledged here. The vote must
-// be given, too: a member that follows a leader could otherwise help to elect a second one in the
-// same term.
+// ackTrue checks one acknowledged index. The member's term must be durable too. Otherwise a crash could return the
+// member to an earlier term, whose leader could truncate the acknowledged entries. The member must also have voted in
+// this term, or it could help to elect a second leader.
 func (h *History) ackTrue(m *Member, l *leadership, match raft.Index, term raft.Term) {
 	h.Check(l != nil && h.durableChain(m, match) == l.chain(match) && l.chain(match) != 0,
 		"I11 acks tell the truth",

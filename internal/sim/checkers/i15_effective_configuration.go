@@ -10,9 +10,9 @@ import (
 // effectiveConfiguration is I15 (§6): a server always uses the latest configuration in its log,
 // regardless of whether the entry is committed.
 //
-// The checker reads that configuration from its own copy of the log, after each step: so it holds
-// after a truncation and a restart, too. Where the log has none, the configuration of the snapshot
-// counts. A member that has lost it with that snapshot must know so, and must not count votes.
+// The checker reads that configuration from its own copy of the log, after each step: so it holds after a truncation
+// and a restart, too. Where the log has none, the configuration of the snapshot counts. A member that has lost that
+// snapshot, and so its configuration, must report the loss and must not count votes.
 func (h *History) effectiveConfiguration(s *step) {
 	is, want := &s.after.Configuration, s.m.Configuration()
 	if s.after.ConfigurationLost {

@@ -5,9 +5,9 @@ import "github.com/jraft-go/jraft/raft"
 // overlaps is I16 (§6): there must be no point during the transition where it is possible for two
 // leaders to be elected for the same term. So any two quorums that may decide share a member.
 //
-// Whenever a quorum decides, on an election or a commitment, its configuration is compared with the
-// newest one committed up to that term. Every quorum of the one must share a member with every
-// quorum of the other, so that no decision misses an earlier one.
+// Whenever a quorum elects a leader or commits an entry, its configuration is compared with the newest configuration
+// committed up to that term. The quorums of the two configurations must all overlap, so that no decision misses an
+// earlier decision.
 func (h *History) overlaps(m *Member, c *raft.Configuration, term raft.Term, what string) {
 	i := h.Commit()
 	for i > 0 && h.committed[i-1].leaderTerm > term {

@@ -12,11 +12,10 @@ import (
 // nonMembers is I18 (§6, thesis §4.2): servers that are not in the current configuration do not
 // disrupt the cluster.
 //
-// A member campaigns only if it is an electable voter in its current configuration, or in an
-// earlier one whose replacement it does not know to be committed. A voter with the priority
-// NeverLeader, or a witness, may also campaign after it refused an electable candidate with a
-// shorter log, or has just got the pre-vote of an electable voter, because nobody else may be able
-// to win then. Before that it asks only electable voters, and only for pre-votes.
+// A member campaigns only if it is an electable voter in its current configuration, or in an earlier one whose
+// replacement it does not know to be committed. A voter with the priority NeverLeader, or a witness, may also campaign
+// when perhaps nobody else can win. That is the case after it has refused an electable candidate with a shorter log, or
+// has just got an electable voter's pre-vote. Until then it asks only electable voters, and only for pre-votes.
 //
 // A leader writes only to members, to peers that are being added, and for two election timeouts to
 // those that it has removed.
@@ -44,7 +43,8 @@ func (h *History) nonMembers(s *step) {
 		msg := &s.out.Messages[i]
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			// A voter with an unrecorded incarnation sends a pre-vote with an empty log to prompt an interim leader.
+			// A voter whose incarnation is not recorded sends a pre-vote request that claims an empty log. This prompts
+			// another member to campaign as interim leader.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
 			newest := s.m.Configuration()

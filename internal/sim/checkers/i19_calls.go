@@ -36,8 +36,8 @@ func (h *History) Returned(c *Call, conf *raft.Configuration, to raft.PeerID, er
 	}
 }
 
-// madeOnce is the part of I19 about repetition: a change that a user asked for once is made once,
-// however often leaders were asked for it. Others may have undone it in between.
+// madeOnce is the part of I19 about repetition: a change that a user asked for once is made once, however often leaders
+// were asked for it. Repeating the change is not harmless, because other callers may have undone it in between.
 func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration) {
 	a := appended{index: next.Index, chain: s.m.Current.chain(next.Index), sole: true}
 	wanted := false

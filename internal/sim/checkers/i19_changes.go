@@ -119,9 +119,9 @@ func (h *History) wanted(c *raft.Configuration) bool {
 	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
 }
 
-// checkIfIndex checks a change that names the configuration to be changed: the membership must not have changed
-// since. Copies that new leaders append don't count. A change that was later reverted does count, because its callers
-// were told that it took effect.
+// checkIfIndex checks a request that names the index of the configuration to change. The membership must not have
+// changed since that index. A new leader's copy of the same configuration is no change. A change that was later
+// reverted does count, because its callers were told that it took effect.
 func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
@@ -169,8 +169,8 @@ func (h *History) Changed(m *Member, ch *core.Changed) *Request {
 	return r
 }
 
-// Transferred is the part of I19 about answers to transfers. After a success the named member leads
-// or has led. An error that implies this member's own role must be true.
+// Transferred is the part of I19 about answers to transfers. After a success the named member leads or has led. If the
+// error implies that this member did or did not lead, that must be true.
 func (h *History) Transferred(m *Member, t *core.Transferred) *Request {
 	const name = "I19 answers tell the truth"
 	r := h.answer(m, t.ID, true)

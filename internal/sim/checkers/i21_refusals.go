@@ -131,8 +131,9 @@ func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// noteRefusals records why the leader has refused forwarded commands, and reports whether a reply arrived in this
-// step. A reply may release later replies that had overtaken it.
+// noteRefusals records why the leader has refused forwarded commands, and reports whether a reply arrived in this step.
+// The reasons are kept across steps, because a reply that arrives out of order takes effect only once the earlier
+// replies have arrived.
 func (s *step) noteRefusals() (replied bool) {
 	if s.before.PendingBytes == 0 {
 		clear(s.m.refusals[:])
@@ -148,8 +149,8 @@ func (s *step) noteRefusals() (replied bool) {
 	return replied
 }
 
-// busyIsTrue checks that a leader which refuses forwarded commands as busy really is busy, or was when it first sent
-// that reply.
+// busyIsTrue checks that a leader which refuses forwarded commands as busy really is busy, or was busy when it first
+// sent that reply.
 func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.ProposeReply)
 	if !ok || m.Status.Term != msg.Term || slices.Contains(m.replies, b) {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bounds is I31: everything that may pile up has a limit, and stays within it. The status after
-// each step is compared with the limits that the seed has drawn.
+// bounds is I31: everything that may pile up has a limit, and stays within it. The status after each step is compared
+// with the run's randomly chosen limits.
 func (h *History) bounds(s *step) {
 	o, a := &h.limits, &s.after
 	largest := CommandHead + h.valueBytes + 1024
@@ -34,7 +34,8 @@ func (h *History) bounds(s *step) {
 // machines, however often they come and go, and whatever they send.
 func (h *History) Remembers(m *Member, z core.Sizes) {
 	n := len(h.members)
-	// A leader may fill a second window if a disk hangs while the member installs a snapshot.
+	// Allow for two replication windows: a leader may send a second window if the member's disk hangs during a snapshot
+	// install.
 	windows := 2 * h.limits.Replication.WindowMessages
 	for _, x := range []struct {
 		what     string

@@ -20,7 +20,7 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // it lacks the life ID
+	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // such a heartbeat lacks the life ID, and does not count
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
 	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:
@@ -34,10 +34,9 @@ func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
 // Disconnected records that a member was told of a broken stream.
 func (m *Member) Disconnected() { m.heartbeat = heartbeat{} }
 
-// loyalty is the part of I34 that holds under any faults: there is no election while a majority
-// hears the leader. An election needs the pre-votes of a majority. So it is enough that no follower
-// asks for one or grants one within the suspicion timeout of a heartbeat, unless the leader wants a
-// successor.
+// loyalty is the part of I34 that holds under any faults: there is no election while a majority hears the leader. An
+// election needs the pre-votes of a majority. So it is enough to check that no follower requests or grants a pre-vote
+// within the suspicion timeout after a heartbeat. Leadership transfers are exempt.
 func (h *History) loyalty(s *step) {
 	last := s.m.heartbeat
 	// The member's clock may be 10% fast.

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// incarnations is I37, which the paper takes for granted by its stable storage: a voter that lost
-// its directory has forgotten its votes and its log, and must not decide with an empty one. See
+// incarnations is I37, which the paper does not need because it assumes stable storage. A voter that lost its data
+// directory has forgotten its votes and its log, and must not count toward a quorum with an empty directory. See
 // docs/internals/decisions/0010-incarnations.md.
 //
 // Each configuration records the incarnations that count. The first leader records those that voted for it. After

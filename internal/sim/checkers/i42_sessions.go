@@ -165,8 +165,8 @@ func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 		command, replaces)
 }
 
-// SessionExpired checks that a session is reported as expired only if it is, or if the client has
-// said that it would not repeat the command.
+// SessionExpired checks that a session is reported as expired only if it really has expired, or if the client has said
+// that it would not repeat the command.
 func (h *History) SessionExpired(o *Op, waits bool) {
 	x := &h.committed[o.At.Index-1]
 	h.Check(x.effect == 0 && !(waits && x.inSession), sessionsOnce,

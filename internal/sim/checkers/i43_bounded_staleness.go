@@ -9,12 +9,11 @@ import (
 
 const staleness = "I43 bounded staleness"
 
-// MayBeStale is I43: a read that allows a staleness of d sees everything that was acknowledged
-// anywhere up to d before it began. The caller computes that time from the rate of the reader's
-// clock.
+// MayBeStale is I43: a read that allows a staleness of d sees everything that was acknowledged anywhere up to d before
+// it began. The caller computes that moment, since, from the rate of the reader's clock.
 //
-// The checker demands a little more: everything that any leader had committed by then. So this only
-// sets what the checkers of I20 and I23 compare with.
+// The checker demands a little more: everything that any leader had committed by then. MayBeStale itself checks
+// nothing. It sets the bounds that the checkers of I20 and I23 apply to the read.
 func (h *History) MayBeStale(o *Op, since time.Duration) {
 	o.Stale, o.Floor = true, 0
 	o.Committed = raft.Index(sort.Search(len(h.committed), func(i int) bool {

@@ -19,8 +19,8 @@ func (h *History) Proposed(o *Op) {
 // loggedInOrder is I60: the commands that a member was given since its start are committed in that
 // order, as far as they are committed at all.
 //
-// Each is compared with the member's command that was committed before it, unless that was lost
-// together with a majority.
+// Each command is compared with the member's previous committed command, unless that previous command was lost together
+// with a majority.
 func (h *History) loggedInOrder(o *Op, i raft.Index) {
 	p := &o.Member.proposals
 	if last := p.logged; last != nil && last.Life == o.Life && last.Logged != 0 && last.Logged < i {

@@ -31,12 +31,12 @@ func (h *History) witnesses(s *step) {
 	h.leadsBriefly(s)
 }
 
-// majoritiesRebuild is I76: every majority of the committed voters that has kept its data can
-// rebuild every committed entry. Its longest log has them all (I9), but if that is the witness's,
-// another member of the majority must have the entries before it, in its log or in its state.
+// majoritiesRebuild is I76: every majority of the committed voters that has kept its data can rebuild every committed
+// entry. The majority's longest log reaches the last committed entry (I9). If that log is the witness's, another member
+// of the majority must have the entries that the witness has discarded, in its log or in its state.
 //
-// So the witness and the full voters that don't reach its log must be no majority. While
-// joint, the new voters are about to decide alone, and the old ones no longer can.
+// So the witness must not form a majority with full voters that lack those entries. In a joint configuration the check
+// covers the new voters, which are about to decide alone. The old voters can no longer decide alone.
 func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	for _, w := range h.members {
 		if !w.Witness || !h.keptData(k, w) {
@@ -121,8 +121,8 @@ func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }
 
-// StoredInEveryMajority returns the last committed entry that a full voter of every majority has on the disk with which
-// it votes.
+// StoredInEveryMajority returns the last committed index that, in every majority, some full voter has on disk. A voter
+// counts only if it has kept its data.
 func (h *History) StoredInEveryMajority() raft.Index {
 	k, i := h.Members(), h.Commit()
 	has := func(id raft.PeerID) bool {
@@ -141,7 +141,7 @@ func (h *History) BytesAfter(m *Member, i raft.Index) int {
 }
 
 // relaysAreTrue is the part of I79 about messages: only a witness relays, and only committed entries. A voter that
-// answers has the committed entries on its disk, as far as it says.
+// answers a relay must have the committed entries on its disk, up to the index that it reports.
 func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 	switch b := msg.Body.(type) {
 	case *message.Relay:
@@ -157,8 +157,8 @@ func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 // sizeError is how much a log may underestimate the size of a range of entries: one 256 KiB step at each end.
 const sizeError = 2 * 256 << 10
 
-// reportsItsLog is the first part of I78: a witness tells its leader of the entries that it keeps.
-// It may leave out those that a full voter of every majority has ever had.
+// reportsItsLog is the first part of I78: a witness reports the size of the entries that it keeps to its leader. It may
+// leave out an entry if every majority includes a full voter that has ever stored that entry.
 func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.HeartbeatReply)
 	if !ok || !m.Witness || b.Round == 0 { // a reply with round 0 only reports the term
@@ -190,8 +190,8 @@ type witnessReport struct {
 	match raft.Index // the witness's match index, at most the commit index
 }
 
-// stopsAtLimit is the second part of I78: a leader takes no command while the witness says that it has reached its
-// limit, and has a committed entry that the full voters of some majority lack.
+// stopsAtLimit is the second part of I78: a leader accepts no command while two conditions hold. The witness reports
+// that its log has reached its limit, and the witness has a committed entry that the full voters of some majority lack.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {

@@ -59,7 +59,8 @@ func (h *History) resets(m *Member, e *raft.Entry) bool {
 	return err == nil && conf.SameMembers(&h.reset.target)
 }
 
-// replaced reports whether configuration by comes from a forced recovery that kept the committed entry at index i.
+// replaced reports whether the configuration in the parameter by comes from a forced recovery that kept the committed
+// entry at index i.
 func (h *History) replaced(i raft.Index, by *raft.Configuration) bool {
 	return h.reset != nil && i <= h.reset.kept && by.SameMembers(&h.reset.target)
 }

@@ -73,7 +73,7 @@ func (r Results) Of(serial uint64) any {
 }
 
 // right reports whether a caller has got the result of its command. It then modifies the result, as a caller may, so
-// that a later caller would fail if the two shared it.
+// that the check fails for any later caller that shares the same value.
 func (r Results) right(serial uint64, got any) bool {
 	ok := reflect.DeepEqual(got, r.Of(serial))
 	switch v := got.(type) {
@@ -85,8 +85,9 @@ func (r Results) right(serial uint64, got any) bool {
 	return ok
 }
 
-// spoil modifies a result that a session keeps by reference, so that a repeated command must not get it. All callers
-// on a member share such a value, and only the first may modify it, before any other has it.
+// spoil modifies a result that a session keeps by reference, so that a repeated command that gets the same value fails
+// its check. All callers on a member share such a value. Only the first caller may modify it, and only before any other
+// caller has it.
 func spoil(result any) {
 	if v, ok := result.(*handle); ok {
 		v.serial++
