@@ -163,7 +163,7 @@ func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // otherwise it never contacts the leader
+			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // any other machine never contacts the leader
 			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
 				"a lone founder serves beside its old group")
 			m.gone = true

@@ -55,7 +55,7 @@ func RunDiverged(env Env) map[string]int {
 		m.tampered = false
 	}
 	w.compareUntil("all agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
-	w.makeLead(odd) // its snapshot still has the diverged state
+	w.makeLead(odd) // odd's snapshot still has the diverged state
 	behind[0].wipe(true)
 	w.calm()
 	w.awaitWhole(0)
@@ -102,7 +102,7 @@ func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
 }
 
 // checkOffered checks I73: a member must not offer a snapshot while it is reported as diverged, nor a snapshot that it
-// took while it was.
+// took while it was diverged.
 func (w *world) checkOffered(from *machine, msg *raft.Message) {
 	offer, ok := msg.Body.(*message.InstallSnapshot)
 	if !ok || from.older {

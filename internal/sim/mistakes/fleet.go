@@ -209,8 +209,8 @@ func (f *fleet) order(d time.Duration) {
 	}
 }
 
-// resolve returns the seeds as asker sees them. If they come from a name, different machines' answers overlap only
-// minimally: each has the oldest machine, and the machines on the asker's side of a partition.
+// resolve returns the seeds as asker sees them. If the seeds come from resolving a name, the answers overlap as little
+// as possible. Each answer has only the oldest machine and the machines on the asker's side of a partition.
 func (f *fleet) resolve(asker *machine) (list []string) {
 	if f.seeds != nil {
 		return f.seeds
@@ -301,7 +301,7 @@ var fleetFaults = []fleetFault{
 		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
 		apart := f.draw.Chance(0.5)
 		for _, m := range wiped {
-			if m.wipe(false); apart { // then only BootstrapNever prevents a second group
+			if m.wipe(false); apart { // once they are cut off, only BootstrapNever prevents a second group
 				m.side, f.manual = 1, true
 			}
 			m.start()

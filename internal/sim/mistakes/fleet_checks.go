@@ -22,8 +22,8 @@ const (
 // verdictDelay is how long a leader's health verdict may lag behind a member that has failed or recovered.
 const verdictDelay = 4 * election
 
-// checkChosen checks I80 during the bootstrap: all machines must choose the same initial voters, and, if an order is
-// needed, only after that order.
+// checkChosen checks I80 during the bootstrap: all machines must choose the same initial voters. In a fleet that
+// bootstraps manually, no machine may choose them before the operator has ordered the bootstrap.
 func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	if len(chosen) > 0 {
 		f.Note(m.index, "knows the founders")

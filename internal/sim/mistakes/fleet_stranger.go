@@ -17,8 +17,9 @@ var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
 const strangerOrigin = 1
 
-// reuseAddress adds the leader of another deployment, which has the address of one of our machines among its seeds.
-// Both deployments resolve the same name for their seeds, or they have different lists of seeds.
+// reuseAddress adds the leader of another deployment, whose seeds include the address of one of our machines. If our
+// machines resolve a name to find their seeds, that leader resolves the same name. Otherwise its seed list differs from
+// ours.
 func (f *fleet) reuseAddress() {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	if f.seeds != nil {

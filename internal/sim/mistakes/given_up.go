@@ -19,7 +19,7 @@ func RunGivenUp(env Env) map[string]int {
 	survivors, lost := all[:len(all)/2], all[len(all)/2:]
 	stopAll(lost)
 	w.pass(3 * election)
-	w.Excuse(checkers.OlderRecovery, true) // that case is excused, so the survivors run this release
+	w.Excuse(checkers.OlderRecovery, true) // a recovery by an older release is not tested
 	w.recoverOn(survivors)
 
 	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {

@@ -52,7 +52,7 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	w.Excuse(checkers.EarlyCopy, true) // that case is excused, so the original starts only later
+	w.Excuse(checkers.EarlyCopy, true) // starting the original before all voters know of the move is not tested
 	w.awaitWhole(0)
 	w.pass(2 * election)
 	w.awaitWhole(0)

@@ -66,7 +66,7 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
 	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // upgrade it midway, so that one leader gets all later reports
+	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // upgrade the leader midway, so that a single leader gets all later version reports
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
 	}
@@ -188,7 +188,8 @@ func (w *world) versioned(p core.Proposal) core.Proposal {
 	return p
 }
 
-// checkVersion checks I71 for an applied command: the configuration before it must have the version that it needs.
+// checkVersion checks I71 for an applied command: the configuration in effect must have at least the version that the
+// command needs.
 func (m *machine) checkVersion(command uint64) {
 	needs, has := m.w.needs[command], m.state.Configuration.Version
 	m.w.check(needs <= has, understood, "command %d needs version %d, the group has %d", command,

@@ -15,7 +15,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	others, keeper := all[:len(all)-1], all[len(all)-1]
 	w.snapshots, keeper.keepsLog = false, true
 	for at := range w.applied {
-		if at.life == 0 { // it may belong to a history that the operator has abandoned
+		if at.life == 0 { // this position may belong to a history that the operator has abandoned
 			delete(w.applied, at)
 		}
 	}

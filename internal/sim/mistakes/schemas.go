@@ -12,7 +12,7 @@ import (
 )
 
 // In this file a schema is a string with one letter for each kind of command that a program knows. No release raises
-// the version, so only the schemas prevent a member from getting a command that it does not know.
+// the version, so only the schemas prevent a member from getting a command that its program does not know.
 
 // RunSchemas plays an operator whose releases add commands. It returns what has occurred.
 func RunSchemas(env Env) map[string]int {
@@ -96,7 +96,7 @@ func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 }
 
 // tryKind waits until the configuration has every member's schema, and then lets clients send commands of the given
-// kind, which some member does not know, amid faults.
+// kind during a storm of faults. Some member does not know that kind.
 func (w *world) tryKind(conf *raft.Configuration, kind string) {
 	w.awaitSchemas(conf)
 	w.wantedKind = kind
