@@ -326,7 +326,7 @@ func (d *Disk) Halt() {
 	d.ticket++
 }
 
-// Crash draws how far the write in progress has come, and how much of it the file system keeps.
+// Crash randomly decides how much of the write in progress was carried out, and how much unsynced data survives.
 func (d *Disk) Crash(power bool) {
 	how, n := d.draw.Unit(), d.draw.Pick(8)
 	keep := d.keep()

@@ -94,8 +94,8 @@ type Trap struct {
 	Crash func()
 }
 
-// triggerTrap schedules a trap's crash during an operation that begins now. It returns nil, or t if the trap stays
-// armed.
+// triggerTrap schedules a trap's crash during an operation that begins now. While faults are off, it returns t, which
+// stays armed. Otherwise it returns nil.
 func (env *Env) triggerTrap(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t

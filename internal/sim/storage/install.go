@@ -27,7 +27,8 @@ type install struct {
 	gone bool
 }
 
-// Install aborts the current install, and starts next unless it is zero. Data that is already on disk stays.
+// Install aborts the current install, and starts next unless next is the zero value. Data that is already on disk
+// stays.
 func (s *Snapshots) Install(next core.Install) {
 	if i := s.install; i != nil {
 		s.install = nil

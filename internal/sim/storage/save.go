@@ -39,8 +39,8 @@ func (s *Snapshots) SetPolicy(every int) {
 	s.wakeSaver()
 }
 
-// overdue reports whether the policy must have called for a snapshot by now, whatever random threshold it drew. It is
-// false while the schedule pauses after a failure, or after a snapshot for another member.
+// overdue reports whether the policy must have called for a snapshot by now, even with its highest random threshold.
+// overdue is false while the schedule backs off, as it does after a failure and after a snapshot for another member.
 func (s *Snapshots) overdue() bool {
 	if at, waits := s.schedule.Deadline(); waits && at > s.scheduleClock() {
 		return false

@@ -70,7 +70,7 @@ type Snapshots struct {
 	refused bool
 	// newest is the index of the newest published snapshot.
 	newest raft.Index
-	// No snapshot after damagedUpTo is damaged.
+	// damagedUpTo is an index after which no snapshot is damaged.
 	damagedUpTo raft.Index
 
 	// leftByTrial is the last index of the state that the last interrupted trial restore left behind.
@@ -242,8 +242,8 @@ func (s *Snapshots) storeClock() time.Duration {
 	return time.Duration(float64(s.env.Clock()) * s.env.Swarm.SnapshotClockRate)
 }
 
-// scheduleSpeed returns how much faster scheduleClock runs than the member's clock. One second takes a quarter of an
-// election timeout, so that pauses of up to a minute end within the run.
+// scheduleSpeed returns how much faster scheduleClock runs than the member's clock. One second on scheduleClock takes a
+// quarter of an election timeout, so that pauses of up to a minute end within the run.
 func (s *Snapshots) scheduleSpeed() time.Duration {
 	return max(4*time.Second/s.env.Swarm.Election, 1)
 }

@@ -34,8 +34,8 @@ func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	return b.Bytes()
 }
 
-// Try runs a trial restore of a backup, unless the member's own snapshot can't be taken first. If interrupted is set,
-// the member fails while its state machine holds the backup.
+// Try runs a trial restore of a backup. It returns nil if the member can't first take a snapshot of its own state. If
+// interrupted is set, the member fails while its state machine holds the backup.
 func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.Verdict {
 	backup, err := s.scratch().Stage()
 	s.expect("stage", err)

@@ -298,7 +298,7 @@ func (v *Volume) disturb() bool {
 	return v.env().Fire(swarm.CrashInWrite, v.draw.Chance(0.03))
 }
 
-// Crash draws how far the write in progress has come, and how much of it the file system keeps.
+// Crash randomly decides how much of the write in progress was carried out, and how much unsynced data survives.
 func (v *Volume) Crash(power bool) {
 	if len(v.flight.Writes) > 0 && !v.Held {
 		v.fs.StopAfter(v.draw.Pick(8))
