@@ -2,9 +2,9 @@ package swarm
 
 import "fmt"
 
-// Fault names one fault of a run: the n-th that a class fired at one source, which is a link, a
-// disk or a member. It happens again in every run of the seed, whatever other faults are
-// suppressed, as long as the run is the same up to there. Shrinking relies on that.
+// Fault identifies one fault of a run by its class, its source (a link, a disk or a member), and its ordinal among the
+// faults of that class at that source. The fault recurs in every run of the seed that is the same up to that point,
+// even if other faults are suppressed. Shrinking a failure to fewer faults relies on that.
 type Fault struct {
 	Class   Class
 	Source  int

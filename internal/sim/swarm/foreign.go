@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// MakeForeign removes what a group with members of another Raft library does not have: sessions,
-// backups restored into it, leases, members that move, and disks that are replaced without a
-// change of the membership. Its members don't notice either that a connection ends.
+// MakeForeign turns off the features that a group with members of another Raft library lacks: sessions, restores of
+// backups, leases, members that move, and disks that are replaced without a change of the membership. Members of such a
+// group also don't notice when a connection ends.
 func (w *Swarm) MakeForeign() {
 	w.Limits.Foreign = true
 	w.Visitors, w.Leases, w.Hostile, w.Membership.Moves = 0, Leases{}, Hostile{}, 0

@@ -47,8 +47,8 @@ func DrawHosts(seed uint64) Hosts {
 	return h
 }
 
-// shareMachines adapts one group's parameters for use by several groups. Each group injects faults that also hit the
-// others, so faults become rarer, which leaves time to fall asleep in between.
+// shareMachines adapts one group's parameters for use by several groups. Each group's faults also hit the other groups.
+// So it makes faults rarer, to leave the groups time to fall asleep between faults.
 func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.Length = r.Between(12*w.Election, 32*w.Election)
 	w.Heartbeat = w.Election / time.Duration(4+r.Pick(3))
@@ -59,7 +59,7 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 			w.Gap[c] *= rarer
 		}
 	}
-	w.Rate[Damage] = max(w.Rate[Damage], 0.3) // members start less often
+	w.Rate[Damage] = max(w.Rate[Damage], 0.3) // damage needs a restart, and restarts are rarer here
 	for _, c := range []Class{Delay, Duplicate, SlowApply} {
 		w.Span[c] = min(w.Span[c], 4*w.Election)
 	}

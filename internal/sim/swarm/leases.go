@@ -11,10 +11,10 @@ type Leases struct {
 	MaxStale time.Duration // the longest staleness that a read allows
 }
 
-// ClockDrift is the fraction of a lease by which the simulated clocks may be wrong. Half of it covers unnoticed
-// suspensions, because the wall clock may be off by a quarter in either direction. The other half must cover clock
-// rates of 0.9 to 1.1. So a lease lasts at most 0.8/0.9 of an election timeout, and a follower's lease promise at
-// least 1/1.1.
+// ClockDrift is the fraction of a lease by which the simulated clocks may be wrong. Half of ClockDrift covers unnoticed
+// suspensions, because the wall clock may be off by a quarter of ClockDrift in either direction. The other half must
+// cover clock rates of 0.9 to 1.1. So a lease lasts at most 0.8/0.9 of an election timeout, and a follower's lease
+// promise at least 1/1.1.
 const ClockDrift = 0.4
 
 func (w *Swarm) drawLeases(r *Stream) {

@@ -138,7 +138,8 @@ func fits(kind message.EditKind, c *raft.Configuration, id raft.PeerID) bool {
 	return member
 }
 
-// replace makes some consecutive machines of the pool the voters, and up to two more learners.
+// replace returns an edit that makes the first machines of the pool the voters, and up to two further machines the
+// learners.
 func replace(pool []raft.Peer, u float64) message.Edit {
 	voters := 1 + Scale(u, min(5, len(pool)))
 	learners := min(len(pool), voters+Scale(u*7-float64(int(u*7)), 3))

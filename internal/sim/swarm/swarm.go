@@ -329,9 +329,9 @@ func (w *Swarm) drawVisitors(r *Stream) {
 	}
 }
 
-// drawLinks makes the links of one seed out of eight slow, and its clients busy enough to fill
-// them. The slowest links carry four heartbeats in a heartbeat interval. Some queues hold less than
-// a window, so that messages are lost. Others hold so much that messages are late and seem lost.
+// drawLinks makes the links of one seed out of eight slow, and that seed's clients busy enough to fill the links. The
+// slowest links carry four heartbeats in a heartbeat interval. Some queues hold less than a replication window, so that
+// messages are lost. Other queues hold so much that messages are late and seem lost.
 func (w *Swarm) drawLinks(r *Stream) {
 	slow, faster, queue := r.Chance(0.12), r.Unit(), r.Unit()
 	if !slow {
