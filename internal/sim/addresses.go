@@ -22,8 +22,8 @@ func (c *Cluster) memberAt(addr string) *member {
 	return nil
 }
 
-// resolve returns the machine at the address that the member has for msg's receiver. It returns nil, and the message
-// is lost, if the address is unknown or nobody listens there.
+// resolve returns the machine that listens at the address to which m would send msg. If m knows no address or nobody
+// listens there, resolve returns nil and the message is lost.
 func (m *member) resolve(msg *raft.Message) *member {
 	if addr, ok := shard.Destination(msg, m.machine); ok {
 		if to := m.c.memberAt(addr); to != nil {
@@ -46,7 +46,8 @@ func (c *Cluster) peers() (list []raft.Peer) {
 	return list
 }
 
-// move restarts the machine at another address. Messages to the old one may be forwarded.
+// move restarts the machine at another address. If forwards is set, messages to the old address still reach the
+// machine.
 func (m *member) move(addr string, forwards bool) {
 	if m.addr == addr || m.gone {
 		return

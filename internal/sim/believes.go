@@ -39,8 +39,9 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has recently learned that its group needs no unknown peer. The window is the
-// core's inquiry about unknown peers: four election timeouts, on a clock that may be fast.
+// assured reports whether the member has recently learned that its group needs no unknown peer. The core inquires about
+// an unknown peer for four election timeouts. Only the last 3.5 count as recent here, because the member's clock may be
+// fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||

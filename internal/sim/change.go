@@ -21,8 +21,8 @@ type operator struct {
 	draw *swarm.Stream
 	// aims is a separate random stream for the draws that only seeds with witnesses make.
 	aims *swarm.Stream
-	// last holds the edits that the operator requested last, and from is the index of the configuration that they
-	// were for.
+	// last holds the edits that the operator requested last. from is the index of the configuration on which those
+	// edits were based.
 	last []message.Edit
 	from raft.Index
 }
@@ -102,8 +102,8 @@ func (o *operator) act() {
 	}
 }
 
-// survivesChange reports whether the group would survive the change now. It would not if a majority of the new voters
-// had lost their logs unnoticed.
+// survivesChange reports whether the group would survive the membership change now. The group would not survive if a
+// majority of the new voters had lost their logs without the leader noticing.
 func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 	conf := m.machine.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)

@@ -39,8 +39,8 @@ func (m *member) endSuspension() {
 	}
 }
 
-// mayDisturb reports whether a clock of the member may be disturbed for d now. One disturbance may
-// hide another that comes soon after it, and nothing inside a machine could notice that.
+// mayDisturb reports whether a clock of the member may be disturbed for d now. Disturbances are kept apart, because two
+// in quick succession may cancel out, so that the machine could detect neither.
 func (m *member) mayDisturb(d time.Duration) bool {
 	if !m.up() || m.paused ||
 		m.c.history.Excuse(checkers.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {

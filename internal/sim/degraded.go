@@ -45,8 +45,8 @@ func (c *Cluster) degraded() {
 		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // allow more changes for each term that the hostile learner may end
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
-		// After each term that the hostile learner ends, an unhealthy member may be elected for its priority, and
-		// lead for five of the ten election timeouts.
+		// The hostile learner may end a term once in ten election timeouts. Each time, an unhealthy member may be
+		// elected for its priority, and lead for five of those timeouts.
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
@@ -61,8 +61,8 @@ func (c *Cluster) degraded() {
 		c.summary())
 }
 
-// mostChanges is how often leadership may change while the degraded cluster is measured. One more leader may have to
-// find out that it is blocked, and one may have to transfer leadership.
+// mostChanges is how often leadership may change while the degraded cluster is measured. It allows for a leader that
+// has yet to find out that it is blocked, and for another that has to transfer leadership.
 const mostChanges = 4
 
 // hostileLearner reports whether a member of the group is hostile.
@@ -168,8 +168,8 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// putHelpersFirst sorts members so that losing the first ones hurts most. Those are the members that could update
-// c.away on the configuration. c.away itself comes last.
+// putHelpersFirst moves the voters that c.away has in its stored configuration to the front of list, and c.away itself
+// to the end. Losing those voters hurts most, because they could tell c.away the newer configuration.
 func (c *Cluster) putHelpersFirst(list []*member) {
 	rank := func(m *member) int {
 		switch {
@@ -187,8 +187,8 @@ func (c *Cluster) canDecide(healthy []*member) bool {
 	return c.suffice(func(m *member) bool { return slices.Contains(healthy, m) })
 }
 
-// breakOthers breaks links to and from unhealthy members, their disks and state machines, or
-// switches them off, until the cluster heals.
+// breakOthers injects faults into the unhealthy members until the cluster heals. It may break their links, disks and
+// state machines, or switch the members off.
 func (c *Cluster) breakOthers(healthy []*member, draw *swarm.Stream) {
 	w, n := &c.swarm, len(c.members)
 	for _, l := range c.links {

@@ -37,8 +37,8 @@ func (l *link) disconnect() {
 	})
 }
 
-// reset ends the connection of a link whose sender lives, as a proxy does. Nothing gets through
-// until the sender has connected again.
+// reset ends the connection of a link whose sender is still running, as a proxy might. Nothing gets through until the
+// sender has connected again.
 func (l *link) reset(reconnect time.Duration) {
 	from, to := l.c.members[l.from], l.c.members[l.to]
 	l.c.after(reconnect, l.c.cut([]int{l.from}, []int{l.to}))

@@ -4,10 +4,9 @@
 // loses power, and a run of ten virtual seconds takes milliseconds. The same seed always gives the
 // same run.
 //
-// A run has two phases. In the safety phase faults fire while clients write and read. Then
-// everything heals, and in the liveness phase the cluster must elect a leader, serve a write and a
-// read on every member, and agree to the last byte, all within a time that is computed from what
-// the seed drew.
+// A run has two phases. In the safety phase faults fire while clients write and read. Then everything heals, and in the
+// liveness phase the cluster must elect a leader, serve a write and a read on every member, and agree to the last byte,
+// all within a time limit that is computed from the run's random parameters.
 //
 // A further phase runs several such groups on hosts, which share a shard, a liveness table and a
 // log.

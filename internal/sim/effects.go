@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// effects starts the work in a member's output. Each part takes its own virtual time.
+// effects carries out the work that a member's output requests. Each piece of work takes its own virtual time.
 type effects struct{ *member }
 
 // Write implements member.Host.

@@ -27,8 +27,8 @@ func (c *ceiling) covers(now time.Duration, t time.Time) bool {
 	return !t.After(c.atStart.Add(fastest(now)))
 }
 
-// checkEntryTimes requires that another machine's clock, or an earlier entry, confirms the time
-// of each entry that a member writes as the leader of several voters.
+// checkEntryTimes checks the timestamps of the entries that a member writes as the leader of several voters. Another
+// machine's clock, or an earlier entry, must have reached about the same time.
 func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {

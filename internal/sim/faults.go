@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// fire decides whether a fault that was drawn happens: its class must be on, and the fault not
-// suppressed. After the safety phase only lasting faults happen.
+// fire reports whether a randomly drawn fault happens, and records the fault if so. Its class must be on, and
+// Config.Only must not exclude it. After the safety phase only lasting faults happen.
 func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
 	if !drawn || !c.swarm.On[class] || !c.firing && !class.Lasting() {
 		return false
@@ -166,8 +166,8 @@ func (c *Cluster) isolate(e *episode) {
 	l := c.pickMember(&episode{who: e.who, which: 0})
 	me, rest := []int{l.Index}, c.others(l.Index)
 	if c.fire(swarm.Stall, l.Index, c.swarm.On[swarm.Stall] && e.sides[0] < 0.5) {
-		// Also hang the leader's disk, so that a write of entries that only it has may finish after another leader
-		// has truncated them.
+		// Also hang the leader's disk. A write of entries that no other member has may then finish after a new leader
+		// has truncated those entries.
 		l.disk.Hang = time.Duration(2 * e.sides[1] * float64(e.span))
 	}
 	switch swarm.Scale(e.more, 3) {
@@ -292,8 +292,8 @@ func (m *member) fails(err error) {
 	m.restartAfter(restart)
 }
 
-// mayDamage reports whether a snapshot of m may be damaged, because the group must work without m's state. A voter
-// without state can't lead for long, and can't send a snapshot to lagging members.
+// mayDamage reports whether a snapshot of m may be damaged. That is allowed only if the group can work without m's
+// state. A voter without state can't lead for long, and can't send a snapshot to lagging members.
 func (c *Cluster) mayDamage(m *member) bool {
 	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }

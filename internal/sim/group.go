@@ -60,9 +60,9 @@ func (m *member) switchOff() {
 	m.Life++
 }
 
-// repairMembership does what an operator would do once all is well again: wait for changes in
-// progress, correct addresses, remove lost members, and make one more change. It returns how long
-// the group has then waited for the highest priority to lead.
+// repairMembership does what an operator would do once the faults have ended. It waits for changes in progress,
+// corrects addresses, removes lost members, and makes one more change. It returns how long it then took until a voter
+// with the highest priority led.
 func (c *Cluster) repairMembership() time.Duration {
 	if !c.swarm.Membership.Changes {
 		return 0
@@ -86,7 +86,7 @@ func (c *Cluster) repairMembership() time.Duration {
 	return c.awaitBestLeader()
 }
 
-// awaitBestLeader returns how long it took until the highest priority led.
+// awaitBestLeader returns how long it took until a voter with the highest priority led.
 func (c *Cluster) awaitBestLeader() time.Duration {
 	began := c.now
 	c.await("the highest priority leads, and all follow", func() bool {
@@ -187,7 +187,7 @@ func (c *Cluster) churn(until time.Duration) {
 	}
 }
 
-// checkRemoved checks that no removed member leads. It counts those that were not told of their
+// checkRemoved checks that no removed member leads. It also counts the removed members that were not told of their
 // removal.
 func (c *Cluster) checkRemoved() {
 	l := c.leader()

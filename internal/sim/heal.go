@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// liveness is the second phase, and I33: everything heals, and within a time that is computed from
-// what the seed drew, the cluster has one leader, commits a write, serves a read on every member,
-// and agrees.
+// liveness is the second phase, and checks I33. All faults heal. The cluster must then elect one leader, commit a
+// write, serve a read on every member, and reach the same state everywhere. The time limit is computed from the run's
+// random parameters.
 func (c *Cluster) liveness() {
 	c.heal()
 	healed := c.now
@@ -64,8 +64,8 @@ func (c *Cluster) checkPace(took, handover time.Duration) {
 		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
-// usualShare is the ratio of convergenceBound to the time that the slowest of 20,000 clusters took. The bound assumes
-// that everything goes wrong at once, which never happens.
+// usualShare is the factor by which convergenceBound exceeded the convergence time of the slowest of 20,000 simulated
+// clusters. The bound is that loose because it assumes that everything goes wrong at once.
 const usualShare = 3
 
 // checkEnd compares the members' logs and states at the end of a run.
@@ -128,9 +128,9 @@ func (c *Cluster) repair() {
 }
 
 // convergenceBound returns how long convergence may take. It adds the events still in flight, a number of elections,
-// and one slow round for each entry of the longest log, because windows and batches may be as small as one entry. On
-// a slow link each entry counts three times. The bound then also includes the link's queue, and the three heartbeats
-// after which a leader asks what has arrived.
+// and one slow round for each entry of the longest log, because windows and batches may be as small as one entry. On a
+// slow link each entry counts three times. This also covers the link's queue, and the three heartbeats after which a
+// leader asks what has arrived.
 func (c *Cluster) convergenceBound() time.Duration {
 	w, round := &c.swarm, c.roundTime()
 	longest := 0
@@ -176,9 +176,9 @@ func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 // errStateWithheld ends a run that has met a known limit.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// endIfStateWithheld ends the run, unless ok, if a restore has deadlocked a group whose state machines persist their
-// own state. Nobody can save the state that a voter needs until the restore ends, and the restore can't end without
-// that voter.
+// endIfStateWithheld ends the run early if ok is false and a restore has deadlocked the group. That can happen when
+// state machines persist their own state: a voter needs a snapshot, nobody can save a snapshot until the restore ends,
+// and the restore can't end without that voter.
 func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
 	if ok || l == nil {
@@ -246,8 +246,8 @@ func (c *Cluster) allAgree() bool {
 	return c.allFollowLeader()
 }
 
-// checkStability is one half of I34: in a healthy cluster no term grows and no leader changes. Only
-// a message from before the cluster healed may still disturb it, so it waits for those first.
+// checkStability is one half of I34: in a healthy cluster no term grows and no leader changes. Only a message from
+// before the cluster healed may still disturb it, so the check first waits for such messages to arrive.
 func (c *Cluster) checkStability() {
 	if w := &c.swarm; w.On[swarm.Delay] || w.On[swarm.Duplicate] {
 		c.runUntil(max(c.now, w.Length+w.Span[swarm.Delay]+w.Span[swarm.Duplicate]))

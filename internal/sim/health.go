@@ -72,7 +72,8 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 			working++
 		}
 	}
-	// Each further fault takes its own time to be noticed, also one that follows a recovery.
+	// The leader needs time to notice each further fault, even a fault that follows a recovery. So there is a separate
+	// claim for each number of working voters.
 	tooMany := v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2
 	for n := range len(c.members) + 1 {
 		c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", n), l.ID},

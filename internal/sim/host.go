@@ -105,7 +105,8 @@ func (h *host) after(d time.Duration, f func()) {
 	})
 }
 
-// arm runs f a little after the host's clock shows t, unless the timer is set to an earlier time.
+// arm runs f a little after the host's clock shows t. It does nothing if *timer is already set to fire no later than
+// that.
 func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	if t-h.clock() > time.Hour {
 		return

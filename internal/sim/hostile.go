@@ -89,8 +89,9 @@ func (h *hostile) act() {
 	l.send(data, control, l.deliver)
 }
 
-// mayForge reports whether the hostile machine may send msg. It excludes messages whose harm is a known limit: any
-// message to a member that believes non-members, and a learner's commands, which are rightly committed.
+// mayForge reports whether the hostile machine may send msg. It excludes two kinds of message whose harm is a known
+// limit. The first is any message to a member that currently believes non-members. The second is a valid command sent
+// as a learner, which the group would rightly commit.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
 	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {

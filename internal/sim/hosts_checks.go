@@ -56,16 +56,17 @@ func (m *member) checkLease() {
 // lastHeartbeat is the newest Host heartbeat of a peer.
 type lastHeartbeat struct {
 	message.HostHeartbeat
-	// goodUntil is how long the heartbeat rules out suspicion. It is 0 if the peer is stalled, or does not hear this
-	// host.
+	// goodUntil is the time until which the heartbeat forbids suspecting the peer. It is 0 if the peer is stalled, or
+	// does not hear this host.
 	goodUntil time.Duration
-	// ghostUntil is how long heartbeats are ignored after a late one from an ended process. Run IDs have no order, so
-	// such a heartbeat may pass for a restart until silence follows it.
+	// ghostUntil is the time until which the peer's heartbeats don't count, because a late heartbeat of its ended
+	// process has arrived. Run IDs have no order, so the late heartbeat may look like a restart until silence follows
+	// it.
 	ghostUntil time.Duration
 }
 
-// noteHeartbeat extends I34 to followers that rely on Host heartbeats: each counts as a heartbeat
-// of their leader.
+// noteHeartbeat extends I34 to followers that rely on Host heartbeats: a heartbeat from the leader's Host counts as a
+// heartbeat from the leader.
 func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
@@ -203,9 +204,9 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// staysAwake describes a working member that is awake, has sent a message in the last two election timeouts, or has a
-// timer although there is no outage. It returns "" if there is none, or if a member can't sleep and so keeps the
-// group awake.
+// staysAwake describes a working member that is not fully asleep. Such a member is awake, or has sent a message in the
+// last two election timeouts, or has a timer although there is no outage. staysAwake returns "" if there is no such
+// member, or if the group has a member that can't sleep.
 func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {

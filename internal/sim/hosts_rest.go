@@ -13,7 +13,8 @@ const staysInformed = "I99 a resting leader stays informed"
 // informedWithin is the number of election timeouts within which a leader must learn a follower's applied index.
 const informedWithin = 3
 
-// drawPause returns a pause between two writes that lets the leader defer heartbeat rounds, but hardly ever sleep.
+// drawPause returns a random pause between two writes. The pause is long enough for the leader to defer heartbeat
+// rounds, but hardly ever long enough for the group to sleep.
 func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
 
 // trickle makes a group write one command at a time, for as long as its clients run.

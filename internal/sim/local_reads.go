@@ -107,9 +107,9 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 }
 
-// atMost returns the longest real time that may have passed while the member's clock advanced by d. A suspension of
-// up to twice the tolerance may go unnoticed, if the wall clock was off by the tolerance in one direction before, and
-// is off in the other now.
+// atMost returns the longest real time that may have passed while the member's clock advanced by d. The wall clock may
+// deviate from the monotonic clock by a tolerance in either direction. So a suspension of up to twice that tolerance
+// may go unnoticed.
 func (m *member) atMost(d time.Duration) time.Duration {
 	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }

@@ -59,8 +59,8 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved follows ASSUMPTIONS after a downgrade to a release without life IDs. It erases or stops the removed
-// members that still have a life ID.
+// emptyRemoved does what docs/ASSUMPTIONS.md requires after a downgrade to a release without life IDs. It erases or
+// stops the removed members that still have a life ID.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
 	if l == nil || c.history.Members().Life != 0 {

@@ -44,7 +44,8 @@ type member struct {
 	reportsNothing, everReportedNothing bool
 	// revision is the newest protocol revision that the member has spoken since its last start.
 	revision envelope.Revision
-	// committedAtElection is the commit index with which a witness last became the leader since its start, or 0.
+	// committedAtElection is the commit index that a witness had when it last became leader. It is 0 if the witness has
+	// not led since its start.
 	committedAtElection raft.Index
 
 	// offset is added to the member's monotonic clock.
@@ -122,9 +123,9 @@ func (m *member) clock() time.Duration {
 	return m.offset + time.Duration(float64(m.awake())*m.rate)
 }
 
-// wallClock returns what the member's wall clock shows. It runs as fast as the monotonic one, but
-// in half of the seeds it is set forward or back now and then. The seed also says how wrong it may
-// be: some milliseconds, or hours. In seeds with leases only faults set it: see clocks.go.
+// wallClock returns what the member's wall clock shows. It runs as fast as the monotonic clock, but in half of the
+// seeds it is set forward or back now and then. Depending on the seed, it may be off by milliseconds or by hours. In
+// seeds with leases, only injected faults set the clock; see clocks.go.
 func (m *member) wallClock() time.Time {
 	if h := m.host; h != nil && m != h.timekeeper() {
 		return h.timekeeper().wallClock()
@@ -261,7 +262,8 @@ func (m *member) options() core.Options {
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1 && !m.Witness
 	o.Witness = m.Witness
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	// A hostile peer could pose as the original group of a member that bootstrapped alone.
+	// NeverFounds keeps a member that bootstrapped alone from believing a hostile peer that poses as its original
+	// group.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
 	return o
 }
@@ -345,8 +347,8 @@ func (m *member) resume() {
 	m.readAwake()
 	held := m.deferred
 	m.deferred = nil
-	// A real loop that wakes up finds several full channels and reads them in any order. So the events
-	// come in their order, shuffled, or after the calls of the member's own users.
+	// A real loop that wakes up finds several full channels and reads them in any order. So pick one of three orders
+	// for the deferred events: as they arrived, shuffled, or after the deferred calls of users.
 	order := m.draw.Pick(3)
 	for i := len(held) - 1; i > 0; i-- {
 		if j := swarm.Scale(m.draw.Unit(), i+1); order == 1 {

@@ -30,9 +30,9 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 	c.history.PutBack(m.Member, older.content)
 }
 
-// forgetful is a member that runs on an older copy of its data directory. Until it has a new incarnation, it
-// exchanges messages only with a leader that knows what it has forgotten, and only in that term. The other members
-// would trust it; see the known limits in docs/internals/decisions/0010-incarnations.md.
+// forgetful is a member that runs on an older copy of its data directory. Until it has a new incarnation, it exchanges
+// messages only with a leader that knows which entries the member has lost, and only in that leader's term. Other
+// members could not detect the rollback; see the known limits in docs/internals/decisions/0010-incarnations.md.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term
@@ -40,8 +40,8 @@ type forgetful struct {
 	newest *olderCopy
 }
 
-// putBackLater copies the directory of a member, and puts the copy back after a while, if a leader
-// then knows that the member had acknowledged more. Damaged directories are not copied, because a
+// putBackLater copies the directory of a member, and puts the copy back after a while. It does so only if a leader then
+// knows that the member has acknowledged entries that the copy lacks. Damaged directories are not copied, because a
 // copy does not record its damage.
 func (c *Cluster) putBackLater(m *member, e *episode) {
 	if !m.up() || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||

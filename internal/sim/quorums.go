@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The simulator removes members only as far as the library's guarantee allows: a majority of the committed voters
-// that have their data and reach each other elects a leader, whatever changes one of them has missed. So a member's
-// outdated configuration is no reason to spare anybody.
+// The simulator takes members away only as far as the library's guarantee allows. The guarantee is that a majority of
+// the committed voters elects a leader, if those voters have their data and reach each other. It holds even if a voter
+// has missed membership changes, so an outdated configuration is no reason to spare a member.
 
 // suffice reports whether the group must work with only the members for which left is true.
 func (c *Cluster) suffice(left func(*member) bool) bool {
@@ -84,7 +84,7 @@ func (c *Cluster) worksWithout(gone *member) bool {
 	return c.suffice(func(m *member) bool { return m != gone && m.hasState() })
 }
 
-// retire switches off the removed machines, in the seeds that choose to. Otherwise those machines would tell lagging
+// retire switches off the removed machines, if the seed has Membership.Retires set. Running machines would tell lagging
 // members who the voters are.
 func (c *Cluster) retire() {
 	if !c.swarm.Membership.Retires || c.history.Excuse(checkers.StrictMembers, c.strict()) {

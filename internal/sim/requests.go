@@ -119,8 +119,8 @@ func (x *call) arm() {
 	})
 }
 
-// send carries a request to another member. Like over a connection it arrives at most once. The
-// reply may come twice, and both may be late, lost or damaged.
+// send carries a request to another member. As over a real connection, the request arrives at most once. The reply may
+// arrive twice. Both request and reply may be late, lost or damaged.
 func (x *call) send(a decide.AdminAttempt) {
 	m, c := x.m, x.m.c
 	to := c.memberAt(a.To.Addr)

@@ -30,7 +30,7 @@ func (c *Cluster) firstTuning() tuning {
 	}
 }
 
-// tuneSome gives one member, or all, other timeouts and another snapshot policy.
+// tuneSome changes the timeouts and the snapshot policy of one member, or of all members.
 func (c *Cluster) tuneSome(e *episode) {
 	t, u := c.firstTuning(), &e.sides
 	if c.site == nil && u[0] < 0.7 { // the timeouts of a shared host can't change

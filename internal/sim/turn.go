@@ -52,8 +52,8 @@ func (m *member) arrivedIf(awaited bool) {
 	m.inputs++
 }
 
-// input feeds all accumulated inputs, lets f add more, and feeds those at once. So the member's state that f has read
-// is still current.
+// input feeds all accumulated inputs to the member, calls f to add more inputs, and feeds those at once. So the
+// member's state can't change between f reading it and the member getting f's inputs.
 func (m *member) input(f func()) {
 	m.feed()
 	f()
@@ -67,7 +67,8 @@ func (m *member) streamEvent(input decide.StreamInput, peer *member) {
 	m.arrived()
 }
 
-// fetchFailed reports a read error. No other input can stop the member, so this one does not wait.
+// fetchFailed feeds a read error to the member at once. Unlike all other inputs, a read error can stop the member, so
+// it must not wait for the next turn.
 func (m *member) fetchFailed(f decide.Fetched) {
 	m.in.Fetched = append(m.in.Fetched, f)
 	if m.feed(); m.up() {

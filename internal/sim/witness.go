@@ -189,9 +189,10 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
-// mustKeep returns the size of the entries that a witness can't know to be droppable. Those are the entries that the
-// full voters of some majority really lack, and those that it did not know to be committed when it took over from a
-// leader. A witness that has restarted or runs an earlier release may have to keep its whole log.
+// mustKeep returns the size of the entries that a witness can't know to be safe to discard. These include the entries
+// that the full voters of some majority lack. They also include the entries that the witness did not know to be
+// committed when it became leader. A witness that has restarted or runs an earlier release may have to keep its whole
+// log.
 func (m *member) mustKeep() int {
 	h := m.c.history
 	if m.Life > 1 || !m.knowsRelay() {

@@ -9,8 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In a seed with a witness, the liveness phase continues with two outages that must leave nothing on the witness. The
-// checks compare indexes and not bytes, so they don't depend on whether the seed can reach the witness's limit.
+// In a seed with a witness, the liveness phase continues with two outages. After each, the witness must be able to
+// discard the entries that were written meanwhile. The checks compare indexes and not bytes, so they don't depend on
+// whether the seed can reach the witness's limit.
 
 // lacksRelay reports whether a member that starts now speaks protocol revision 3, which has witnesses but no relaying.
 // In a third of the seeds with a witness, each start may upgrade or downgrade a member.
@@ -36,8 +37,9 @@ func (c *Cluster) witnessOutages() {
 	}
 }
 
-// farVoters returns the witness, and as many followers among the full voters as the leader can do without. It returns
-// none unless the witness then has to keep entries for them, and all voters run.
+// farVoters returns the witness and the far voters, which are as many full followers as the leader can lose without
+// losing its quorum. It returns nil if a voter is gone, or if losing the far voters would not force the witness to keep
+// entries for them.
 func (c *Cluster) farVoters() (witness *member, far []*member) {
 	l, conf := c.leader(), c.history.Members()
 	id := witnessAmong(conf.Voters)
@@ -54,8 +56,8 @@ func (c *Cluster) farVoters() (witness *member, far []*member) {
 }
 
 // cutOffFromLeader cuts the links between the leader and the far voters, in one direction or both, or only for entries.
-// Writes must go on. If the witness and one of those voters know relaying, the witness must pass the writes on and
-// discard them, whatever release the leader runs.
+// Writes must go on. If the witness and one of those voters support relaying, the witness must relay the writes and
+// then discard them, whatever release the leader runs.
 func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	l := c.leader()
 	kind := checkers.Mix(c.Seed^0xc07) % 4
@@ -81,8 +83,8 @@ func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	n.OldFollower += int(record.Bit(witness.knowsRelay() && !far[0].knowsRelay()))
 }
 
-// failInTurn commits a write while the far voters are down. Then the other full voters stop, and the far ones return.
-// The witness must supply them and discard the write, although no leader has seen it on enough voters.
+// failInTurn commits a write while the far voters are down. Then the other full voters stop, and the far voters return.
+// The witness must send them the write and then discard it, although no leader has seen the write on enough voters.
 func (c *Cluster) failInTurn(witness *member, far []*member) {
 	if !c.suffice(func(m *member) bool { return m == witness || slices.Contains(far, m) }) {
 		return
