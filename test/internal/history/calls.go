@@ -45,8 +45,8 @@ const (
 	restoring kind = "restore"
 	// spoiling is a write that fails halfway.
 	spoiling kind = "failing write"
-	// recovery is a pseudo call that spans a time in which a group may lose data: while it has lost its majority, and
-	// again while the old majority runs after all.
+	// recovery is a pseudo call that spans a time in which a group may lose data. One such time is while the group has
+	// lost its majority. Another is while a majority that was believed lost runs again.
 	recovery kind = "recovery"
 )
 

@@ -38,8 +38,8 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 	}
 }
 
-// mayBeCopied reports whether a write may be in a state that was restored or recovered since. Its
-// alarm may have been overdue by then.
+// mayBeCopied reports whether a write may be in a state that was restored or recovered since. The write's alarm may
+// have been overdue at that restore or recovery.
 func (r *run) mayBeCopied(w *call) bool {
 	return slices.ContainsFunc(names, func(name raft.GroupID) bool {
 		return len(r.judge.records[name].during(w.began, never, restoring, recovery)) > 0

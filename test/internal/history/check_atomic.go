@@ -30,8 +30,9 @@ type Atomic interface {
 type Spoiler struct {
 	Item   int
 	Panics bool
-	// Race, unless it is 0, is the same in two commands that are sent at once. The first to be applied succeeds, and
-	// adds no item. So the second usually passes its trial run, and fails only after it is committed.
+	// Race, unless it is 0, is the same in two commands that are sent at once. The first command to be applied succeeds
+	// without adding an item, and makes the second fail. So the second command usually passes its trial run, and fails
+	// only after it is committed.
 	Race int
 }
 

@@ -65,8 +65,9 @@ func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 		slices.ContainsFunc(g.conf.Voters, silent)
 }
 
-// checkDrainsLast checks that a committed configuration adds no drained machine. Unless the system is unattended, it
-// may add one as a learner: a move that was planned before the drain may get that far, and must then give up.
+// checkDrainsLast checks that a committed configuration adds no drained machine. Unless the system is unattended, the
+// configuration may add a drained machine as a learner. A move that was planned before the drain may get that far, but
+// must then give up.
 func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
 	added := without(g.conf.Voters, before.Voters)
 	if r.Unattended {

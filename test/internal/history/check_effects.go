@@ -64,8 +64,8 @@ func (r *run) checkNewHistory(name raft.GroupID) {
 			count++
 		}
 	}
-	// A forced recovery also starts a history, and so may the repair of the members that it has excluded. So skip the
-	// check after a recovery.
+	// A forced recovery also starts a new event history, and so may the repair of the members that the recovery has
+	// excluded. So skip the check after a recovery.
 	record, now := r.judge.records[name], r.now()
 	if resets := record.resets(0, now); count > 1+len(resets) && len(record.during(0, now, recovery)) == 0 {
 		r.failf(historyIsTold, "%s has had %d histories, with only these calls to explain that: %v", name, count, resets)
@@ -113,7 +113,7 @@ func (r *run) holdCopy(d dice) {
 	name := pick(d, []raft.GroupID{from, pick(d, names)})
 	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
 	if !r.retryCommand(c, 1, d) {
-		return // the retry will be without the hold
+		return // a failed restore is retried later without the hold
 	}
 	r.Counts["holds"]++
 	r.effects.held = name

@@ -156,7 +156,8 @@ func (r *run) checkEverythingEnds() {
 	}
 }
 
-// addMissingMachines adds machines until there are enough. A drain needs one in the zone that it empties.
+// addMissingMachines adds machines until there are enough for all voters. Unless the system is unattended, it also
+// gives each zone a serving machine, because a drain needs a replacement in the drained machine's zone.
 func (r *run) addMissingMachines() {
 	d := newDice(0, 0)
 	for _, zone := range zones {

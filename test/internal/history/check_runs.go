@@ -9,8 +9,8 @@ import (
 )
 
 // membersRun requires that no member fails unless the history makes it panic, and that every machine boots unless its
-// program is too old for a group. A machine that was rolled back must not be too old, as long as it has always shared
-// a group with a machine that was not upgraded.
+// program is too old for a group. A machine that was rolled back to the old version must still boot, provided that it
+// has always shared a group with a machine that was not upgraded.
 const membersRun = "members run"
 
 // trackUpgrades clears mayRevert on the machines that can no longer be rolled back safely. It is called when a machine

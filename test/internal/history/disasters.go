@@ -94,7 +94,7 @@ func (r *run) allowDataLoss(groups []*group) (end func()) {
 // recoverSurvivors forces a recovery on all remaining machines, and returns the groups in hit that it has recovered.
 func (r *run) recoverSurvivors(hit []*group) []*group {
 	survivors := filter(r.machines, (*machine).exists)
-	// A machine that has begun to copy a group may have the longest log, but a program that is too old to run the
+	// A machine that has begun to copy a group may have the longest log, although its program is too old to run the
 	// group.
 	outdated := filter(survivors, func(m *machine) bool {
 		return slices.ContainsFunc(hit, func(g *group) bool {

@@ -319,7 +319,8 @@ func (r *run) create(d dice) bool {
 	}
 	d.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
 	founders = founders[:3]
-	// If a replica of this name has left one of the machines, repeat the deletion, so that this machine learns of it.
+	// If one of these machines has ever deleted a replica of this name, repeat the group's deletion, so that this
+	// machine learns of the deletion.
 	if slices.ContainsFunc(founders, func(m *machine) bool { return r.left[replica{m.ID, name}] }) &&
 		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
 		return false

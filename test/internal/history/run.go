@@ -92,8 +92,9 @@ type run struct {
 
 	commands   []*command // the commands in progress
 	background sync.WaitGroup
-	// operated is when the last operation began, disturbed when a machine last changed, and harmed when the loss of a
-	// machine or a disk was last allowed. busyUntil is when the last delayed request of the finished commands arrives.
+	// operated is when the last operation began. disturbed is when a machine's state last changed. harmed is when the
+	// loss of a machine or a disk was last allowed. busyUntil is when the last delayed request of the finished commands
+	// arrives.
 	operated, disturbed, harmed, busyUntil time.Time
 }
 
@@ -116,8 +117,8 @@ type machine struct {
 	troubled bool
 	holdings map[*group]holding
 
-	// closed is true once a drain or a retirement was requested, and retired once a retirement was, whatever the
-	// outcome.
+	// closed is true once a drain or a retirement was requested. retired is true once a retirement was requested.
+	// Neither depends on the command's outcome.
 	closed, retired bool
 	// drained is true if a drain has succeeded, and no command that ends the drain has been given since.
 	drained bool
@@ -142,8 +143,8 @@ type group struct {
 	// conf is the newest committed configuration.
 	conf raft.Configuration
 
-	// doomed is true once a deletion of the group was requested. In a [Directed] system, it is also true after a
-	// bootstrap, a restore or a recovery, and it is cleared when a write shows that the group has a name.
+	// doomed is true once a deletion of the group was requested. In a [Directed] system, doomed is also set after a
+	// bootstrap, a restore or a recovery, until a write shows that the group has a name.
 	doomed bool
 	// deleted is true once the deletion has succeeded.
 	deleted bool

@@ -30,8 +30,8 @@ func (r *run) resume() {
 }
 
 // awaitMending retries the failed commands for names, and waits until all groups are healthy and no replica has moved
-// for the duration quiet. The system must get there by itself. The operator retires the lost machines only if the
-// system can't tell them from a partition, or needs them for a deletion or a restore.
+// for the time given by quiet. The system must get there by itself. The operator retires the lost machines only if the
+// system can't tell their loss from a partition, or if a deletion or a restore waits for them.
 func (r *run) awaitMending(quiet time.Duration) {
 	mended := func() bool {
 		for _, c := range slices.Clone(r.commandsToRetry) {
