@@ -1,12 +1,12 @@
-// Package chaos tests groups of three and five real processes under mixed faults. One uses gRPC and
-// the other TCP, as the seed decides. They have mutual TLS and real disks, and reach each other
-// through a proxy on loopback.
+// Package chaos tests groups of three and five real processes under mixed faults. One group uses gRPC and the other
+// TCP, as the seed decides. The processes have mutual TLS and real disks, and reach each other through a proxy on
+// loopback.
 //
 //	JRAFT_LONG=1 go -C test test ./chaos -run Chaos                              # some 20 seconds
 //	JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run Chaos -duration 20m  # any length
 //
-// Clients write and read on every member. Each round combines a fault of the network with one of a
-// process or an operator's change, and then heals both. The test fails if:
+// Clients write and read on every member. Each round combines a network fault with either a process fault or an
+// operator's change, and then heals both. The test fails if:
 //
 //   - the history is not linearizable, or the members end in different states;
 //   - a member ends by itself, or serves too few calls after a round;

@@ -2,7 +2,7 @@
 //
 //	JRAFT_LONG=1 go -C test test ./systems
 //
-// The tests need Linux and root, and mkfs.ext4, mkfs.xfs or mkfs.btrfs. Each one that can't mount
-// what it needs is skipped, and says why. Each runs in a process with mounts of its own, so the
-// kernel removes those and their loop devices when it ends, in whatever way.
+// The tests need Linux and root, and mkfs.ext4, mkfs.xfs or mkfs.btrfs. A test that can't mount what it needs is
+// skipped, and says why. Each test runs in a process with private mounts, so the kernel removes the mounts and their
+// loop devices however that process ends.
 package systems
