@@ -16,15 +16,15 @@ import (
 
 // The backup of several groups is a tar archive: first the table of contents, then an ordinary backup of each group, in
 // the order of the table. A tar archive that is truncated between two files looks complete, so only the table reveals
-// missing groups. A reader accepts the files in any order, because people unpack an archive and pack it again.
+// missing groups. The files are accepted in any order on reading, because people may unpack an archive and repack it.
 const (
 	contentsName     = "groups.json"
 	archiveMagic     = contentsName + "\x00" // tar begins with the name of the first file
 	archiveVersion   = 1
 	maxContentsBytes = 128 << 20 // enough for a million groups with the longest ids
 
-	// concurrency is how many groups are backed up or restored at once. A small group spends its time
-	// waiting for syncs and round trips.
+	// concurrency is how many groups are backed up or restored at once. Concurrency helps because a small group mostly
+	// waits for syncs and round trips.
 	concurrency = 8
 	// smallBytes is the size of the largest backup that is buffered in memory, so that the next backup can be read
 	// concurrently.
@@ -41,8 +41,8 @@ type Contents struct {
 	Missing []raft.GroupID `json:"missing,omitempty"`
 }
 
-// fileName returns the name of a group's backup in the archive. The number keeps "a" and "A" apart on a
-// case-insensitive file system, and makes the id ".." harmless.
+// fileName returns the name of a group's backup in the archive. The numeric prefix keeps the groups "a" and "A" apart
+// on a case-insensitive file system, and makes the id ".." harmless.
 func fileName(i int, g raft.GroupID) string { return fmt.Sprintf("%06d-%s.backup", i+1, g) }
 
 // Source writes the backup of a group. It must return soon after ctx ends.
@@ -74,8 +74,8 @@ func writeArchive(
 		return r
 	}
 
-	// A bufio.Writer remembers a write error. Otherwise the error could be lost, if a TeeReader returns it along with
-	// the last bytes.
+	// Use a bufio.Writer because it remembers write errors. A write error that a TeeReader returns along with the last
+	// bytes could otherwise be lost.
 	out := bufio.NewWriter(w)
 	a := archiveWriter{tar.NewWriter(out), Contents{
 		Version: archiveVersion, Cluster: cluster, Time: time.Now().UTC().Truncate(time.Second),

@@ -30,10 +30,11 @@ type Backup struct {
 	content *bufio.Reader
 }
 
-// Acts reports whether a group with this backup would ring its alarms and deliver its events: the backup is of package
-// typed, and not of a held group. Call it before reading the backup.
+// Acts reports whether a group that is restored from this backup would fire its alarms and deliver its events. That is
+// the case if package typed wrote the backup, and the flag format.TypedHeld is not set. Call Acts before reading the
+// backup.
 func (b *Backup) Acts() bool {
-	head, _ := b.content.Peek(format.TypedHeadBytes) // reading reports a backup that is cut short
+	head, _ := b.content.Peek(format.TypedHeadBytes) // a later Read reports a truncated backup
 	flags, isTyped := format.TypedFlags(head)
 	return isTyped && flags&format.TypedHeld == 0
 }

@@ -30,8 +30,8 @@ const (
 	Missing     // the table of contents lists the group as missing
 )
 
-// WriteArchiveFile is like [WriteArchive], but lets judge decide to leave out a group whose backup fails. That requires
-// a file, because the table of contents is written first and must be corrected afterwards.
+// WriteArchiveFile is like [WriteArchive], but lets judge decide to leave out a group whose backup fails. Leaving out a
+// group requires a file, because the table of contents is written first and must be corrected afterwards.
 func WriteArchiveFile(
 	ctx context.Context, f File, cluster string, groups []raft.GroupID, source Source,
 	judge func(raft.GroupID, error) Gap,
@@ -74,11 +74,12 @@ func (e *editor) writeOrUndo(
 	return e.file.Truncate(start)
 }
 
-// tarHeaderBytes is the offset of the table of contents in the archive. Its name and time need no extended tar header.
+// tarHeaderBytes is the offset of the table of contents in the archive. One tar header is enough, because the table's
+// file name and time need no extended header.
 const tarHeaderBytes = 512
 
-// roomForMissing is padding after the table of contents. It is longer than the extra syntax that the Missing list
-// needs.
+// roomForMissing is padding after the table of contents, so that the table can be corrected in place. The padding is
+// longer than the JSON syntax that the field Missing adds.
 const roomForMissing = "                                "
 
 // correctContents overwrites the table of contents in place with the corrected version, padded with spaces.

@@ -34,7 +34,7 @@ const auditName = "audit.log"
 // or removed.
 func (d Dir) record(all []AuditRecord, stage, failure string) (err error) {
 	if d.Path == "" {
-		return nil // the member has only custom stores, so only the program's logger gets a record
+		return nil // the member has custom stores and no data directory, so there is no audit log
 	}
 	var lines []byte
 	for _, a := range all {

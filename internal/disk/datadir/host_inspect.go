@@ -27,8 +27,8 @@ type HostReport struct {
 	Groups       []*Report // sorted by id
 }
 
-// InspectHost is like [Inspect], for the data directory of a Host. If the argument only names a group, it reports on
-// just that group, and otherwise on all groups.
+// InspectHost is like [Inspect], for the data directory of a Host. If only is not empty, the report covers just that
+// group.
 func InspectHost(
 	dir string, only raft.GroupID, all bool, logger *slog.Logger,
 ) (_ *HostReport, err error) {

@@ -30,8 +30,8 @@ func IsHost(path string) bool {
 	return logmanager.IsShared(log)
 }
 
-// GroupPath returns a group's subdirectory in a Host's data directory. It is named after a hash, because ".." is a
-// valid id, and "a" and "A" are the same name on some file systems.
+// GroupPath returns a group's subdirectory in a Host's data directory. The subdirectory is named after a hash of the
+// group's id, because ".." is a valid id, and "a" and "A" are the same name on some file systems.
 func GroupPath(path string, group raft.GroupID) string {
 	sum := sha256.Sum256([]byte(group))
 	return filepath.Join(path, groupsDir, hex.EncodeToString(sum[:16]))

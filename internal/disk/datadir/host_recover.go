@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RecoverHost is [Recover] for groups in the directory of a Host, each with its voters. It checks
-// all of them before it changes any, and copies the log once. After a crash, each group is either
+// RecoverHost is like [Recover], for groups in the data directory of a Host. voters has the new voters of each group.
+// RecoverHost checks all groups before it changes any, and copies the log once. After a crash, each group is either
 // recovered or has its former members.
 func RecoverHost(
 	dir string, voters map[raft.GroupID][]raft.Peer, dryRun bool,

@@ -13,8 +13,9 @@ import (
 // parallelSyncs is the number of concurrent directory syncs. It is high enough for a disk to serve many with one flush.
 const parallelSyncs = 64
 
-// SyncGroups syncs the snapshot directories of all groups of a Host, because a process may have been killed before it
-// did. Each store would do that when it is opened, but thousands of sequential syncs take too long. See Dir.Synced.
+// SyncGroups syncs the snapshot directories of all groups of a Host, because the previous process may have been killed
+// before syncing them. Each snapshot store would sync its directory when it is opened, but thousands of sequential
+// syncs take too long. See Dir.Synced.
 func (d Dir) SyncGroups() error {
 	groups := filepath.Join(d.Path, groupsDir)
 	names, err := d.files().List(groups)
@@ -37,8 +38,8 @@ func (d Dir) SyncGroups() error {
 	return errors.Join(errs...)
 }
 
-// presynced is a file system that skips the syncs of dir while the snapshot store is being opened, because SyncGroups
-// has already done them.
+// presynced is a file system that skips syncing dir while the snapshot store is being opened, because SyncGroups has
+// already synced that directory.
 type presynced struct {
 	vfs.FS
 	dir  string

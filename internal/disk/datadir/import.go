@@ -131,7 +131,7 @@ func peekHeld(r io.Reader) (whole io.Reader, held bool, err error) {
 		return nil, false, err
 	}
 	head, err := io.ReadAll(io.LimitReader(r, int64(format.TypedHeadBytes)))
-	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // the import reports a backup that is cut short
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // the import itself reports a truncated backup
 		return nil, false, fmt.Errorf("read the backup: %w", err)
 	}
 	flags, _ := format.TypedFlags(head)
@@ -171,8 +171,8 @@ func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.S
 	term, index := meta.Last.Term+1, meta.Last.Index+1
 	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(first))
-	// The member votes for itself, so that nobody else can lead in that term, and so that a group of one knows that it
-	// began here.
+	// The member votes for itself, so that no other member can lead in the new term. The vote also shows the only voter
+	// of a group that the group began on this member.
 	hard := raft.HardState{Term: term, Vote: d.Member.ID}
 	return s.Write([]logmanager.Write{{
 		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
@@ -180,7 +180,7 @@ func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.S
 }
 
 // undoer returns a function that removes whatever is added to a store's directory from now on. If the directory already
-// holds more than a fresh volume would, the function does nothing, because those files may be data.
+// has files other than lost+found and hidden files, the function does nothing, because those files may be data.
 func (d Dir) undoer(store string) func() error {
 	files, dir := d.files(), filepath.Join(d.Path, store)
 	before, err := files.List(dir)

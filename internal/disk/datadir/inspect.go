@@ -131,7 +131,7 @@ func (r *Report) Witness() bool {
 
 func (r *Report) readLog(d Dir) (err error) {
 	d.Covered = func(raft.GroupID) raft.Index {
-		if r.Witness() { // a witness needs its whole log, see Covered
+		if r.Witness() { // a witness needs its whole log, see the function Covered
 			return 0
 		}
 		return r.newest().Last.Index

@@ -83,8 +83,9 @@ type recovery struct {
 	witness *witnessLog
 }
 
-// plannedTail returns the in-memory log to which the recovery of the group of d appends its configuration. It stores
-// nothing, but reads all entries that the witness will contribute, so damage shows before anything has changed.
+// plannedTail returns the in-memory log of d's group, to which the recovery will append the new configuration. It
+// stores nothing. It does read all entries that the witness will contribute, to detect damage before anything has
+// changed.
 func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail, error) {
 	if r.witness == nil {
 		return d.tail(store)
@@ -150,7 +151,7 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 	d.Member.Group = group
 	s, err := d.OpenSnapshots()
 	if err != nil {
-		return 0 // tail will return the error
+		return 0 // Dir.tail reports the error later
 	}
 	defer s.Close()
 	return Covered(s, d.Member.ID)

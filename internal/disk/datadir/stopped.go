@@ -44,7 +44,7 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	if _, err := choose([]raft.GroupID{s.Member.Group}); err != nil {
 		return err
 	}
-	d.Member, d.Logger = s.Member, nil // Inspect has logged what there is to log
+	d.Member, d.Logger = s.Member, nil // Inspect has already logged any problems
 	if err := s.openSnapshots(d); err != nil || s.LogError != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Stopped) OpenSnapshot(last raft.LogID) (snapshot.Reader, error) {
 // readBytes is how much of the log is in memory at a time.
 const readBytes = 1 << 20
 
-// Entries calls visit for the entries from first to last, inclusive, and returns its first error. The log must have
+// Entries calls visit for the entries from first to last, inclusive, and returns visit's first error. The log must have
 // these entries.
 func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error) error {
 	if first <= last && s.LogError != nil {
@@ -121,8 +121,8 @@ func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error)
 	return nil
 }
 
-// Committed returns the last entry of which the directory proves that it is committed. A member does not store the
-// commit index. But a snapshot covers only committed entries, and nobody can replace the entries of a sole voter.
+// Committed returns the last index that the data directory proves to be committed. A member does not store the commit
+// index. But a snapshot covers only committed entries, and nobody can replace the entries of a sole voter.
 func (s *Stopped) Committed() raft.Index {
 	if c := &s.Configuration; !c.Joint() && len(c.Voters) == 1 && c.Voters[0].ID == s.Member.ID {
 		return s.Last.Index

@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// A witness has no state, so a group can't be recovered from its directory alone. But its log may continue the log of
-// a full member, or a backup. A forced recovery then first appends the witness's entries, as the witness would have
-// done as an interim leader.
+// A witness has no state machine, so a group can't be recovered from its directory alone. But its log may continue the
+// log of a full member, or a backup. A forced recovery then first appends the witness's entries, as the witness would
+// have done as an interim leader.
 
 // ErrNotContinued means that a witness's log does not continue a member's log or a backup.
 var ErrNotContinued = errors.New("the log of the witness can't be used")
@@ -42,7 +42,8 @@ func openWitnessLog(path string) (_ *witnessLog, err error) {
 }
 
 // lastShared returns the last entry that the witness's log shares with another log. By Log Matching (§5.3) the logs
-// agree up to that entry. It fails unless the witness's log is the longer one of the same history.
+// agree up to that entry. lastShared fails unless both logs belong to the same group, they connect, and the witness's
+// log is more up to date.
 func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
@@ -94,8 +95,8 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 	return nil
 }
 
-// extend returns the in-memory log of the member in d, continued with the witness's entries. It passes the writes that
-// store those entries to write.
+// extend returns the in-memory log of the member in d, continued with the witness's entries. It calls write with each
+// log write that is needed to store those entries.
 func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.Tail, error) {
 	if m := w.dir.Member; m.Cluster != d.Member.Cluster || m.Group != d.Member.Group {
 		return nil, fmt.Errorf("%w: %s belongs to group %s", raft.ErrWrongCluster, w.dir.Path, m.Group)
