@@ -3,8 +3,8 @@ package engine
 import "sync/atomic"
 
 // Budget is a memory limit, in bytes, that members share. A member may take more only if the amount that it already
-// holds does not exceed what would remain free. So stuck members leave space for the others, and one busy member among
-// thousands of idle ones still gets half. A nil Budget has no limit.
+// holds does not exceed what would remain free. So a stuck member leaves space for the others, and a single busy member
+// can still use half of the budget. A nil Budget has no limit.
 type Budget struct {
 	limit int64
 	used  atomic.Int64
@@ -13,7 +13,8 @@ type Budget struct {
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Take charges more bytes to the budget for a member that already holds held bytes. It reports whether it succeeded.
+// Take charges more bytes to the budget, and reports whether they fit. held is the amount that the member already
+// holds.
 func (b *Budget) Take(held, more int64) bool {
 	for b != nil {
 		used := b.used.Load()

@@ -30,7 +30,8 @@ type Options struct {
 	// Shed is called with the groups that must compact their logs so that a [SharedStore] can free space, largest
 	// first.
 	Shed func(groups []raft.GroupID)
-	// Failed is called with an error that is fatal for all members. They still get turns, in which they must stop.
+	// Failed is called with an error that is fatal for all members. The members still get turns, in which they must
+	// stop.
 	Failed func(err error)
 }
 

@@ -19,7 +19,7 @@ type loop struct {
 	woken  []*Slot       // the slots that need a turn, each at most once
 	since  time.Duration // when the first slot in woken was added
 	held   bool          // some goroutine has acquired the loop, to run a turn
-	missed bool          // the loop's own goroutine failed to acquire it, and must be woken again
+	missed bool          // the loop's own goroutine failed to acquire the loop, and must be woken again
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
@@ -52,7 +52,8 @@ func (l *loop) enqueue(s *Slot) {
 	}
 }
 
-// run serves the loop. If a transport calls runtime.Goexit, run restarts itself, because members need a turn to stop.
+// run is the loop's own goroutine. If a transport ends it with runtime.Goexit, run starts a new goroutine, because
+// members need a turn in order to stop.
 func (l *loop) run() {
 	guard("the loop", l.serve, func(error) { l.engine.running.Go(l.run) })
 }
@@ -75,7 +76,7 @@ func (l *loop) serve() {
 }
 
 // acquire takes the right to run a turn, for the loop's own goroutine. If another goroutine has that right, acquire
-// returns false, and the loop is woken again when it is released.
+// returns false, and release later wakes the loop's own goroutine.
 func (l *loop) acquire() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 // lowRoom is the free space, in bytes, below which the writer polls the store more often, and reports every change.
 const lowRoom = 64 << 20
 
-// room tracks the free space of the log. A core accounts for its own writes in flight, but knows nothing of other
-// groups, so without a shared count each group would assume that all free space is its own.
+// room tracks the free space of the log. A core accounts for its own writes in flight, but not for those of other
+// groups. Without this shared count, each group would assume that all free space is its own.
 type room struct {
 	shared   bool
 	measured atomic.Int64 // the free bytes that the store last reported
@@ -42,7 +42,8 @@ func (r *room) settle(bytes int64) {
 // The caller's own unfinished writes may already have used some of that space.
 func (e *Engine) Room() int64 {
 	r := &e.writer.room
-	reserved, measured := r.reserved.Load(), r.measured.Load() // this order never overestimates
+	// Load reserved first, so that a write that finishes in between can't make the result too high.
+	reserved, measured := r.reserved.Load(), r.measured.Load()
 	if measured == math.MaxInt64 {
 		return measured
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is a member of a Raft group, as the engine sees it. Its Turn method must not block. Its Left method may: it is
-// called in a goroutine of its own, after the member's last write was queued.
+// Member is a member of a Raft group, as the engine sees it. Its Turn method must not block. Its Left method may block,
+// because Left is called in a goroutine of its own, after the member's last write was queued.
 type Member interface {
 	shard.Member
 	// Fetched delivers the result of [Slot.Fetch]. It may be called from any goroutine.

@@ -116,9 +116,9 @@ func (e *Engine) AfterWrites(f func() error) error {
 // written; that is the whole group commit mechanism.
 //
 // After an error all members fail. Nothing is retried, because a failed sync leaves the disk in an unknown state. The
-// exception is [logmanager.ErrAgain], with which the store has stopped at a known position.
+// exception is [logmanager.ErrAgain], which means that the store has stopped writing at a known position.
 func (w *writer) run() {
-	w.probe = time.NewTimer(probePause) // by then the store has measured its free space
+	w.probe = time.NewTimer(probePause) // the store has measured its free space by the time this fires
 	defer w.probe.Stop()
 	check := time.NewTicker(checkPause)
 	defer check.Stop()
@@ -188,7 +188,8 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		if !s.member.AwaitsWritten() {
 			continue
 		}
-		// Run the member's turn in this goroutine only if no other write or group has to wait for that.
+		// Run the member's turn in this goroutine only if the turn delays no other group, and no other write of the
+		// batch.
 		if w.shared == nil && i == len(b.Members)-1 {
 			s.Serve(s.Wake)
 		} else {

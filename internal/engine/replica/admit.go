@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxPendingCommands limits the commands that are accepted but not completed. It allows 300,000 commands per second at
-// a latency of 100 ms. A higher limit would only make an overloaded member answer later, because the commands that are
-// pending when the overload ends delay all new callers.
+// maxPendingCommands limits the commands that are accepted but not completed. At a latency of 100 ms, 32,768 pending
+// commands allow about 300,000 commands per second. A higher limit would only make an overloaded member answer later,
+// because the commands that are pending when the overload ends delay all new callers.
 const maxPendingCommands = 1 << 15
 
 // admit counts a command as pending, or returns an error if the command exceeds a limit.

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// call is a caller that waits for one result. The goroutine that completes the call races with the caller, whose
-// context may end, to change state; the winner owns the object. So no result is lost, and only a caller that has
-// received its result may reuse the object.
+// call represents a caller that waits for one result. Two goroutines race to change the field state: the one that
+// completes the call, and the caller when its context ends. The winner owns the object. So no result is lost, and only
+// a caller that has received its result may reuse the object.
 type call struct {
 	ready chan struct{} // capacity 1
 	state atomic.Uint32

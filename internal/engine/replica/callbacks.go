@@ -99,8 +99,8 @@ func (c *callbacks) drained() <-chan struct{} {
 	return idle
 }
 
-// callBack releases the command's size pending bytes, and calls its Submit callback. If the callback panics, the member
-// fails.
+// callBack releases size bytes of the pending commands, and calls the command's Submit callback. If the callback
+// panics, the member fails.
 func (r *Replica) callBack(done Callback, result Result, err error, size int64) {
 	defer r.catch("function given to Submit")
 	r.release(size)

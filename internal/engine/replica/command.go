@@ -47,7 +47,8 @@ func (r *Replica) Apply(
 			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 		}
 		if o.Session != nil && o.Session.Op == message.SessionBegin {
-			// Use a new session ID: the lost attempt may arrive after the session has expired, and must not revive it.
+			// Begin the session under a new ID. The failed attempt may still arrive after the session has expired, and
+			// would revive a session with the same ID.
 			o.Session.ID = NewSessionID()
 		}
 	}

@@ -23,7 +23,7 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 	c := r.view.Load().Configuration
 	d := notice.Deletion{Group: id, Life: r.GroupLife(), Seq: h.Board().Next()}
 	records := notice.Board{Deletions: []notice.Deletion{d}}
-	// Notify the other members first, so that nothing is deleted if all of them refuse.
+	// Notify the other members before deleting the local replica, so that nothing is deleted if all of them refuse.
 	missed, refusals := r.announce(ctx, &c, records)
 	begun := len(missed) < len(c.Members())-1 || r.Deleted()
 	if !begun && anyMajority(&c, missed) {
@@ -56,7 +56,7 @@ func (r *Replica) checkDeletion(ctx context.Context) error {
 	}
 	_, err := r.Read(ctx, ReadOptions{})
 	switch c := &r.view.Load().Configuration; {
-	case r.Deleted(): // deleted during the read, which may be why the read failed
+	case r.Deleted(): // the group was deleted during the read, which may be why the read failed
 		return nil
 	case err != nil:
 		return err
@@ -172,8 +172,8 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 		if m.Envelope.Life != 0 {
 			return deleted(m.Envelope.Life)
 		}
-		// The envelope may lack the life ID. But entries that a new member could accept begin with a configuration,
-		// which contains the ID.
+		// The envelope has no life ID, so look at the entries. Entries that a new member could accept begin with a
+		// configuration, which contains the life ID.
 		entries, ok := m.Body.(*message.AppendEntries)
 		return ok && slices.ContainsFunc(entries.Entries, func(e raft.Entry) bool {
 			if e.Kind != raft.EntryConfiguration {

@@ -39,7 +39,7 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	e.noteConfigurations(w.Entries)
 	e.replica.metrics.noteCommitted(now, w)
 	e.memory.noteApplied()
-	// Update the index now, because the state machine may ask for the status before this turn has ended.
+	// Update the enqueued index now, because the state machine may ask for the status before this turn has ended.
 	if w.Restore != nil {
 		e.replica.enqueued.Store(uint64(w.Restore.Reader.Meta().Last.Index))
 	} else if n := len(w.Entries); n > 0 {
@@ -99,7 +99,7 @@ func (l *loop) connectVoters() {
 	if !ok {
 		return
 	}
-	others := make([]raft.Peer, 0, 8) // on the stack, because usually nothing has changed
+	others := make([]raft.Peer, 0, 8) // avoids an allocation in the usual case that the voters are unchanged
 	for _, voters := range [...][]raft.Peer{c.Voters, c.Outgoing} {
 		for _, p := range voters {
 			if p.ID != o.ID && c.IsVoter(o.ID) {

@@ -145,7 +145,7 @@ func (r *Replica) setStatus(s *View) {
 		return
 	}
 	if s.Removed && !before.Removed {
-		r.leader.wake() // callers that wait for a leader must give up now
+		r.leader.wake() // callers that wait for a leader must give up, because this member was removed
 	}
 	for _, e := range changes(before, s, newMembers, r.ElectionTimeout()) {
 		if e.Kind != EventSnapshot {

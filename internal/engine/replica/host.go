@@ -96,15 +96,16 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, errors.Join(err, store.Close())
 	}
 	h.store, h.closeLog = store, store.Close
-	synced := h.dataDir().SyncGroups() == nil // after an error, the affected group reports it when it starts
+	synced := h.dataDir().SyncGroups() == nil // if a sync fails, the affected group reports the error when it starts
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
 	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())
-	// Leave half of the processors to the transport and the state machines. Changes of the log's free space are ignored
-	// here: thousands of replicas can't be woken each time, so they read the value in their next turn.
+	// Leave half of the processors to the transport and the state machines. The callback for changes of the log's free
+	// space does nothing, because waking thousands of replicas is too costly. Each replica reads the free space in its
+	// next turn.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders, func() {})
 	go h.liveness.run()
 	h.startJanitor()
@@ -247,7 +248,8 @@ func (h *Host) reportEnd() {
 }
 
 // publicationPause is the minimum time between two routine status updates, across all members of a Host. An update
-// costs more than a command, so many busy groups must not each make one every publishInterval.
+// costs more than a command, so a Host with many busy groups can't afford one update per group in every
+// publishInterval.
 const publicationPause = time.Millisecond
 
 // reservePublication reserves a time for a member's next status update, at most half an election timeout from now.

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// Members check their consistency by comparing digests of their states. Each must capture its state exactly at the
-// entry that starts the comparison, so a digest can't wait in a queue without blocking commands. Instead, the load is
-// limited at the source: a member needs a permit from its Host to start a comparison.
+// Members check their consistency by comparing digests of their states. Each member must capture its state exactly at
+// the entry that starts the comparison, so a digest can't wait in a queue without blocking commands. Instead, the load
+// is limited at the source: a member needs a permit from its Host to start a comparison.
 const (
 	// maxComparisons limits the state comparisons that the members of a Host may have started at the same time.
 	maxComparisons = 4

@@ -14,9 +14,9 @@ import (
 )
 
 // The janitor is a Host's cleanup goroutine, which erases the replicas of deleted groups. A replica that has missed the
-// deletion of its group finds the other voters silent, so the janitor asks their Hosts whether the group was deleted. A
-// working group causes no requests, and one request covers many groups. Only answers from voters of the group are
-// trusted.
+// deletion of its group hears nothing from the other voters. The janitor then asks the Hosts of those voters whether
+// the group was deleted. A working group causes no requests, and one request covers many groups. Only answers from
+// voters of the group are trusted.
 
 const (
 	// janitorRounds is the interval between two cleanup rounds, in election timeouts.
@@ -87,8 +87,9 @@ func (h *Host) runCleanupRound(ctx context.Context) {
 	for _, r := range h.members() {
 		switch life := r.GroupLife(); {
 		case r.Deleted():
-			h.markDirty()                 // check again until the replica is gone
-			if !h.claimed(r.opts.Group) { // a claim may be an earlier attempt that waits for the state machine
+			h.markDirty() // check again until the replica is gone
+			// If the group is claimed, an earlier tryDiscard may still be waiting for the state machine.
+			if !h.claimed(r.opts.Group) {
 				h.tryDiscard(ctx, r.opts.Group)
 			}
 		case life != 0:
@@ -119,7 +120,8 @@ func (h *Host) claimed(id raft.GroupID) bool {
 	return h.groups[id] != nil && h.groups[id].claimed
 }
 
-// reportEarlyDeletions tells the application about the groups that were deleted before it had set its callback.
+// reportEarlyDeletions tells the application about the groups that were deleted before the application set its deletion
+// callback.
 func (h *Host) reportEarlyDeletions() {
 	var ids []raft.GroupID
 	h.mu.Lock()
@@ -175,7 +177,7 @@ func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, cla
 	if records.Empty() {
 		return nil
 	}
-	// Use a local sequence number. A huge one from the peer could make all other records be evicted as too old.
+	// Use a local sequence number. A huge number from the peer could cause all other records to be evicted as too old.
 	seq := h.Board().Next()
 	for i := range records.Deletions {
 		records.Deletions[i].Seq = seq

@@ -47,8 +47,9 @@ func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) er
 	}
 }
 
-// erase deletes the data of a claimed group that has no running member. It writes the tombstone before it deletes the
-// snapshots: a log without its snapshots would be a damaged member, whereas leftover snapshots are only garbage.
+// erase deletes the data of a claimed group that has no running member. It writes the group's tombstone to the log
+// before it deletes the snapshots: a log without its snapshots would be a damaged member, whereas leftover snapshots
+// are only garbage.
 func (h *Host) erase(id raft.GroupID) error {
 	h.mu.RLock()
 	g := *h.groups[id]
@@ -142,8 +143,9 @@ func (h *Host) loggedAsRemoved(id raft.GroupID) bool {
 	return err == nil && !member
 }
 
-// writeTombstone marks a group as removed in the log. It retries while the disk is full, because a tombstone in the
-// store's buffer takes effect with the next write, so no member may start on that log again.
+// writeTombstone marks a group as removed in the log. It retries while the disk is full, because it can't back out: the
+// tombstone stays in the store's buffer and takes effect with the next write, so no member may start on the group's old
+// log.
 func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 	for {
 		err := h.engine.AfterWrites(func() error { return h.store.Remove(id, note) })

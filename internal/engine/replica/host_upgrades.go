@@ -15,9 +15,9 @@ import (
 // although half of the cluster still runs the earlier program. So while one group of a Host waits for the upgrade of
 // another process, the Host keeps its other groups from exceeding that group's version.
 //
-// Groups with different values of Options.Version have different state machines, and don't hold each other back. Nor
-// does a broken group, whose metadata may never show that a process was upgraded: it is enough that another group shows
-// it.
+// Groups with different values of Options.Version have different state machines, and don't hold each other back. A
+// broken group does not hold others back either. Its metadata may never record that a process was upgraded, so the Host
+// accepts that information from any other group.
 
 // startPatience is how many election timeouts a Host waits for the next of its stored groups to be started. Until a
 // group has started, the Host can't know whether that group waits for an upgrade.
@@ -28,10 +28,10 @@ type upgrades struct {
 	limits atomic.Pointer[versionLimits] // nil in the private Host of a standalone replica
 
 	mu sync.Mutex
-	// gaps counts the groups that report each gap.
+	// gaps counts the groups that report each versionGap.
 	gaps map[versionGap]int
-	// upgraded lists the processes that are known to be upgraded. An entry outlives the gaps that reported it, which
-	// disappear when their groups raise their versions.
+	// upgraded lists the processes that are known to be upgraded. A process stays in this map after the groups that
+	// reported its upgrade have raised their versions, and so no longer report any versionGap.
 	upgraded  map[program]bool
 	unstarted map[raft.GroupID]bool
 	// giveUp stops waiting for the groups in unstarted.
@@ -97,9 +97,9 @@ func (l *loop) withheldVersions() uint32 {
 	return 0
 }
 
-// gapsIn returns the version gaps of this member's group. A removed member reports none: it hears of no upgrade, so it
-// would wait forever. For the same reason, a member that has long been without a leader ignores a peer whose process is
-// running, because the peer must have failed there.
+// gapsIn returns the version gaps of this member's group. A removed member reports no gaps, because it never learns of
+// upgrades, and would wait forever. A member that has long been without a leader doesn't learn of upgrades either. It
+// ignores each peer whose process is running, because the group's member in that process must have failed.
 func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	r := l.replica
 	o, conf := &r.opts, &s.Configuration
@@ -108,8 +108,8 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
 	for _, p := range conf.Members() {
-		// Normally only a leader starts the heartbeats between two Hosts, and this group has none. If the group has a
-		// life ID, all of its members can decode Host heartbeats.
+		// Normally only a leader starts the heartbeats between two Hosts, and this group has no leader, so start them
+		// here. If the group has a life ID, all of its members can decode Host heartbeats.
 		if broken && r.links != nil && p.ID != o.ID && conf.Life != 0 {
 			r.links.Greet(p)
 		}

@@ -110,8 +110,8 @@ func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Du
 	return nil
 }
 
-// awaitNoLeader returns a zero peer once no leader has been known for the duration quiet. If a leader is known after
-// patience has passed, it returns that leader instead.
+// awaitNoLeader returns a zero peer once no leader has been known for the duration quiet. If a leader is still known
+// when the duration patience has passed, awaitNoLeader returns that leader.
 func (r *Replica) awaitNoLeader(ctx context.Context, patience, quiet time.Duration) (raft.Peer,
 	error) {
 	end := time.Now().Add(patience)

@@ -23,7 +23,8 @@ func (r *Replica) WhileLeading(
 		if err != nil {
 			return r.Wrap("lead", raft.NotAppended, err)
 		}
-		// The read detects a suspension of the machine before the loop does, and waits for a trial restore to finish.
+		// Confirm the lease with a read. The read notices sooner than the event loop if the computer was suspended, and
+		// it waits for any trial restore to finish.
 		if _, err := r.Read(ctx, ReadOptions{Mode: Lease}); err != nil {
 			return r.Wrap("lead", raft.NotAppended, errors.Unwrap(err))
 		}

@@ -70,11 +70,12 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return shard.Never, nil
 	}
 	defer r.lock.endTurn()
-	l.member.Awaits.All() // must precede reading any input
+	l.member.Awaits.All() // call this before reading any input, or a wake-up could be lost
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
-	// Read this before checking for a failure: the log may have rejected an earlier write, and failed the member.
+	// Call Written before checking whether the member has failed. If the log has rejected an earlier write, it has also
+	// failed the member.
 	written := l.slot.Written()
 	if err := r.ended(); err != nil {
 		return 0, err
@@ -133,10 +134,12 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	}
 	l.finishTune()
 	if l.member.Tick(now) || saved || l.replica.links != nil {
-		l.stale = true // a stall, a snapshot or a link can change the status without any output
+		// A timeout, a new snapshot or a Host heartbeat can change the status without any output of the core.
+		l.stale = true
 	}
 	l.statusUrgent = l.statusUrgent || saved
-	l.replica.verifier.compared.Store(uint64(l.member.Compared())) // before the applier gets new entries
+	// Store this index before Dispatch passes new entries to the applier.
+	l.replica.verifier.compared.Store(uint64(l.member.Compared()))
 	for l.member.Dispatch(now, out) {
 		l.stale = true
 	}

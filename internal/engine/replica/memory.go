@@ -48,7 +48,8 @@ func (l *loop) manageMemory(now time.Duration) time.Duration {
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
 	}
-	// Wait for the turn that publishes the status. Otherwise shrinking and publishing would keep scheduling each other.
+	// Don't shrink before the pending status is published. Otherwise shrinking and publishing would keep scheduling
+	// each other.
 	if l.stale {
 		return shard.Never
 	}

@@ -3,10 +3,10 @@ package replica
 import "time"
 
 const (
-	// longPause is the duration from which clients notice that no commands are applied.
+	// longPause is the shortest pause in applying commands that clients notice.
 	longPause = 100 * time.Millisecond
-	// ongoingPause is the duration after which a pause is logged without waiting for its end, so that the cause is
-	// logged before the pause costs a leader its leadership.
+	// ongoingPause is how long a pause may last before it is logged without waiting for its end. The cause then appears
+	// in the log before a leader loses its leadership because of the pause.
 	ongoingPause = time.Second
 
 	pauseHint = "keep large collections in a typed.Map, or else let the method only pin the state, " +

@@ -25,7 +25,8 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.replica.reportMetadata(l.replica.view.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
 	l.reportCatchUpBlockers(now, c.Peers)
-	l.replica.settled.store(l.member.Settled()) // first, so that this range is never older than the status
+	// Store the settled range before the status, so that the range is never older than the status.
+	l.replica.settled.store(l.member.Settled())
 	l.replica.setStatus(s)
 	l.replica.lock.outdated.Store(false)
 	l.publishedAt, l.stale, l.statusUrgent, l.summary = now, false, false, l.member.Summary()

@@ -51,8 +51,8 @@ func (r *Replica) yieldCommands(
 // settled is the range of entries that are committed and in the store. Each turn updates it, whereas a status update
 // may be delayed by the Host's rate limit.
 //
-// A reader never sees a first that is older than last. That matters because installing a snapshot raises both, past
-// entries that were not committed.
+// A reader never sees an old value of first together with a new value of last. That matters because installing a
+// snapshot raises both indexes, and may skip over entries that were not committed.
 type settled struct{ first, last atomic.Uint64 }
 
 func (s *settled) store(first, last raft.Index) {

@@ -63,7 +63,8 @@ type Replica struct {
 	events       events
 	metrics      metrics
 
-	// expectedLife is the group's life ID until the configuration has one. See notice.Keeper.Expect.
+	// expectedLife stands in for the group's life ID until the configuration contains a life ID. See
+	// notice.Keeper.Expect.
 	expectedLife atomic.Uint64
 	// predecessors are the life IDs of the groups of the same name that were already deleted when the Host created this
 	// replica.

@@ -22,7 +22,7 @@ type logged struct {
 	rolledBack      bool
 }
 
-// report logs the changes from the view before, which is nil at startup, to the view s.
+// report logs what has changed between the views before and s. At startup, before is nil.
 func (l *loop) report(before, s *View, refused []core.Refused) {
 	log := l.replica.log
 	for _, r := range refused[l.logged.refused:] {

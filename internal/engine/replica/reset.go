@@ -45,8 +45,8 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 	}
 	done := make(chan answer, 1)
 	reset := member.Reset{Voters: voters, Done: func(o raft.Outcome, err error) {
-		// On success this runs in a turn. Publish, so that the status is not older than the result that the caller
-		// gets.
+		// If err is nil, this callback runs in a turn. Publish the status, so that it is not older than the result that
+		// the caller gets.
 		if err == nil {
 			r.loop.publishDuringTurn()
 		}
@@ -85,8 +85,9 @@ func (l *loop) answerViewers(now time.Duration) {
 	l.work.viewers = nil
 }
 
-// CheckNoLeader returns nil once no leader has been known for two election timeouts. If a leader is known, it waits for
-// three election timeouts before it fails, because a leader that died just before the call is still known for a while.
+// CheckNoLeader returns nil once no leader has been known for two election timeouts. It fails if a leader is still
+// known after three election timeouts. It waits that long because a leader that died just before the call is still
+// known for a while.
 func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	t := r.ElectionTimeout()
 	leader, err := r.awaitNoLeader(ctx, 3*t, 2*t)

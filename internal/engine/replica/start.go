@@ -101,8 +101,8 @@ func (r *Replica) openSnapshots(dir datadir.Dir) error {
 	return nil
 }
 
-// covered returns the last index of the newest undamaged snapshot. A damaged log calls it while being opened, because
-// damage to the entries up to that index can be ignored.
+// covered returns the last index of the newest undamaged snapshot. The log store calls covered if it finds damage while
+// opening the log, because damage to the entries up to that index can be ignored.
 func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	if id != r.opts.Group || r.openSnapshots(dir) != nil { // openStores will return the error
 		return 0
@@ -234,7 +234,7 @@ func (r *Replica) durable() bool {
 }
 
 // checkStateExists refuses to start a member that has lost its state, if no other member is known that could supply it.
-// That is the case if no configuration is stored, and this member is the only initial voter.
+// No such member is known if no configuration is stored, and this member is the only initial voter.
 func (r *Replica) checkStateExists(s core.Status) error {
 	peers := r.opts.First.Voters
 	if !s.LacksState || s.Configuration.Index > 0 || len(peers) != 1 || peers[0].ID != r.opts.ID {

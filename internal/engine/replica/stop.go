@@ -86,7 +86,7 @@ func (r *Replica) catch(where string) {
 func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
-	r.renewView() // the final view is built from this one
+	r.renewView() // publishEnd builds the final view from this view
 	r.published.Publish(&core.Readable{})
 	r.closeLinks()
 	cause := r.ended()

@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trier is bridge.Trier, a state machine that runs each command on trial before the command is proposed.
+// Trier is the same as bridge.Trier: a state machine that can test a command in a trial run before the command is
+// proposed.
 type Trier interface {
 	// NeedsTrial reports whether cmd must be passed to Try.
 	NeedsTrial(cmd []byte) bool
@@ -42,9 +43,10 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 	return r.attempt(ctx, cmd, o)
 }
 
-// tryAsLeader is [Replica.tryAndAttempt] without the read's round trip. A leader that has committed an entry of its
-// term knows of every acknowledged command, and if it has been deposed, a command that is tied to its term is never
-// committed. Done is false if the command was not proposed, and needs the read after all.
+// tryAsLeader is like [Replica.tryAndAttempt], but avoids the round trip of the linearizable read. A leader that has
+// committed an entry of its term knows every acknowledged command. The command is proposed with ExpectTerm, so it is
+// never committed if that leader has been deposed. The result done is false if the command was not appended, and the
+// caller must fall back to the read.
 func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions) (_ Result, done bool, _ error) {
 	v, committed := r.view.Load(), r.published.Committed()
 	// The first entry of a term is a configuration, so the latest configuration of a leader is of its own term.
@@ -65,8 +67,8 @@ func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions)
 	return result, !termEnded, err
 }
 
-// try counts a command as pending while it waits for its trial, so that a state machine that hangs makes further
-// callers fail with ErrBusy.
+// try runs the trial of a command. The command counts as pending in the meantime, so that further callers fail with
+// ErrBusy if the state machine hangs.
 func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	if err := r.admit(len(cmd)); err != nil {
 		return nil, err
@@ -75,8 +77,8 @@ func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return r.opts.Trier.Try(ctx, cmd, next, confirmed)
 }
 
-// checkMayWait returns the refusal that a command with NoForward gets from a member that does not lead. Such a command
-// must not wait for a leader in the read before its trial.
+// checkMayWait returns an error if a command must not wait for a leader in the read that precedes its trial. In
+// particular, a member that does not lead rejects a command with NoForward.
 func (r *Replica) checkMayWait(o CommandOptions) error {
 	leader := r.leader.load().ID
 	if err := r.CheckMember(); err != nil || !o.NoForward || leader == r.opts.ID {

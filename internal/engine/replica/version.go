@@ -16,7 +16,8 @@ func (r *Replica) catchUpOnVersion(ctx context.Context, needs uint32) bool {
 }
 
 // awaitFirstVersion waits for a new group to get its first version, which takes a few heartbeats while the members
-// report their own versions. Members without a version never report one, so all calls share a single deadline.
+// report their own versions. A member without a version never reports, so the wait may be in vain. All calls therefore
+// share a single deadline.
 func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 	r.firstVersionBy.CompareAndSwap(0, int64(r.now()+2*r.ElectionTimeout()))
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(r.firstVersionBy.Load())-r.now())
@@ -34,8 +35,8 @@ func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 }
 
 // awaitSchemas pauses after a command was rejected because some member can't apply it. That member may just have been
-// upgraded, and be about to announce its new schema. awaitSchemas reports whether to retry, which it allows for one
-// election timeout. The first call stores that deadline in until.
+// upgraded, and be about to announce its new schema. awaitSchemas reports whether to retry the command. Retries end one
+// election timeout after the first call, which stores that deadline in until.
 func (r *Replica) awaitSchemas(ctx context.Context, until *time.Duration) bool {
 	if *until == 0 {
 		*until = r.now() + r.ElectionTimeout()

@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// Building a View costs more than applying a command. So a member of a shared Host publishes one only when its
-// [core.Summary] changes or is not stable, because only then may there be an event or something to log. After any other
-// turn it marks the view as outdated, and the next reader builds a new one.
+// Building a View costs more than applying a command. So a member of a shared Host publishes a view only when its
+// [core.Summary] changes or is not stable. Only then can there be an event or something to log. After any other turn
+// the member marks the view as outdated, and the next reader builds a new one.
 
 // memberLock lets a reader inspect the member between two turns. A reader may wait for a turn, which never blocks. A
-// turn never waits for a reader: it is skipped, and the shard continues with the other members.
+// turn never waits for a reader: the turn is skipped, and the shard continues with the other members.
 type memberLock struct {
 	mu          sync.Mutex
 	turnSkipped atomic.Bool // a turn found mu locked, so the reader must wake the member
@@ -60,7 +60,7 @@ func (r *Replica) renewView() {
 	}
 }
 
-// publisher is all that a Replica knows of its loop.
+// publisher is the interface through which a Replica calls its loop.
 //
 // No field or method of Replica or Host names the type loop, for the sake of compile times. The compiler instantiates
 // every generic type that it reaches from an imported type, so each importer of package node would compile
@@ -97,7 +97,7 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 			}
 			return shard.Never
 		}
-		// Publish now. The view may be arbitrarily old, and a reader that rebuilt it would swallow the events for this
+		// Publish now. The view may be arbitrarily old, and a reader that rebuilt it would not emit the events for this
 		// change.
 		if outdated {
 			l.publish(now)

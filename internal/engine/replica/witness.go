@@ -10,17 +10,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// admitRestore returns an error if a backup of the given size would fill the witness's log. The witness would keep the
-// chunks for the full voters that are missing, so the restore could not finish, and the group would refuse all commands
-// afterwards. Only a leader knows the witness's log and the other voters.
+// admitRestore returns an error if a backup of the given size would fill the witness's log. A witness keeps the
+// backup's chunks while a non-witness voter lacks them. With the witness's log full, the restore could not finish, and
+// the group would refuse all commands. Only a leader has the information for this check.
 func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	before := r.Status()
 	witness, log := health.WitnessLog(r.opts.ID, before.View.Status)
 	if witness == "" || size < log.Limit-log.Bytes {
 		return nil
 	}
-	// The backup fits only if the witness can discard chunks as they arrive. Wait until a voter that has just failed
-	// shows as silent.
+	// The backup fits only if the witness can discard chunks as they arrive. That depends on the other voters, so wait
+	// long enough to notice a voter that has just failed.
 	timeout := r.tuned.Load().ElectionTimeout
 	select {
 	case <-time.After(2 * timeout):
@@ -31,7 +31,8 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	}
 	now := r.Status()
 	missing := missingFullVoters(&now, before.Commit, timeout)
-	if len(missing) < len(now.View.Configuration.Voters)/2 { // with the witness, the missing voters are no majority
+	// The missing voters and the witness together are not a majority.
+	if len(missing) < len(now.View.Configuration.Voters)/2 {
 		return nil
 	}
 	return fmt.Errorf("%w: the backup has %s, and the witness %s can keep only %s more for %s, which is down or "+
@@ -40,8 +41,8 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 		strings.Join(missing, " or "))
 }
 
-// missingFullVoters returns the full voters that a leader has not heard within timeout, that have no vote, or that
-// lack the entry at index i.
+// missingFullVoters returns the non-witness voters that the leader can't count on. Such a voter has been silent for
+// timeout, has no vote, or lacks the entry at index i.
 func missingFullVoters(s *Status, i raft.Index, timeout time.Duration) (ids []string) {
 	conf := &s.View.Configuration
 	for n, p := range s.View.Peers {

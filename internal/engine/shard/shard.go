@@ -31,7 +31,7 @@ const maxTurn = 256
 type Member interface {
 	// Turn processes the member's inputs and timeouts, dispatches its output, and returns its next deadline. out is
 	// scratch space that all members share. The member must read the clock itself, after it has taken its inputs,
-	// because a lease promise must not start before the heartbeat was sent.
+	// because the lease promise in reply to a heartbeat must not start before that heartbeat was sent.
 	Turn(out *core.Output) (deadline time.Duration, err error)
 	// Left is called when the member was removed from the shard, because Turn returned err or panicked.
 	Left(err error)

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// maxShedding limits how many groups are asked to compact at once. On a nearly full disk, the log lists thousands.
+	// maxShedding limits how many groups are asked to compact at once. On a nearly full disk, thousands of groups may
+	// need to compact.
 	maxShedding = 4
-	// shedPatience is how long a group counts towards maxShedding at most, because its state machine may be stuck.
+	// shedPatience limits how long a group counts towards maxShedding, because the group's state machine may be stuck.
 	shedPatience = time.Second
 	// shedRetry is the time after which a group that has not finished compacting is asked again.
 	shedRetry = time.Minute
@@ -52,9 +53,9 @@ func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.G
 	maps.DeleteFunc(s.asked, func(_ raft.GroupID, r request) bool { return now >= r.again })
 }
 
-// Done records that a group has compacted as much as it could. The log may keep listing the group, for example while a
-// follower needs its entries, so the next request is delayed: the group spends at most a fifth of its time on
-// snapshots.
+// Done records that a group has compacted as much as it could. The log may keep asking the group to compact, for
+// example while a follower needs the group's entries. So Done delays the next request by four times the duration of
+// this one, and the group spends at most a fifth of its time on snapshots.
 func (s *Shedding) Done(now time.Duration, group raft.GroupID) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool { return g == group })
 	if r, ok := s.asked[group]; ok {

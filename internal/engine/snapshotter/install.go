@@ -144,8 +144,8 @@ type install struct {
 // work is a local step of an install: a call of the store, or a wait for a budget or a rate limit.
 type work struct{ since time.Duration }
 
-// keepAliveRequest is the request that keepSourceAlive repeats. It is the one with the smallest reply so far, which is
-// usually the request for the manifest.
+// keepAliveRequest is the request that keepSourceAlive repeats. It is the request with the smallest reply so far, which
+// is usually the request for the manifest.
 type keepAliveRequest struct {
 	request    []byte
 	replyBytes int
@@ -239,7 +239,7 @@ func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, err
 func (i *install) onReply(r reply) {
 	i.inFlight--
 	if best := i.keepAliveRequest.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
-		// Store this before handling the reply, because writing the reply to disk may take long.
+		// Store the request before handling the reply, because writing the reply to disk may take long.
 		i.keepAliveRequest.Store(&keepAliveRequest{r.request.Bytes, len(r.body)})
 	}
 	now := i.snapshotter.o.Now()
@@ -284,7 +284,8 @@ func (i *install) warn(err error) {
 
 const (
 	progressInterval = 100 * time.Millisecond
-	// keepAliveInterval is well below the minute for which a source keeps a snapshot after a request.
+	// keepAliveInterval is how often an idle install contacts its source. It is well below one minute, which is how
+	// long the source keeps a snapshot after a request.
 	keepAliveInterval = 15 * time.Second
 )
 
@@ -294,9 +295,9 @@ func (i *install) workedFor(d time.Duration) bool {
 	return w != nil && i.snapshotter.o.Now()-w.since >= d
 }
 
-// report periodically reports the install's progress. It runs in a separate goroutine because the store may take long
-// to create, verify or sync files, a chunk may take minutes at a low rate, and the leader gives up on a member that
-// reports no progress.
+// report periodically reports the install's progress, because the leader gives up on a member that reports nothing. It
+// runs in a separate goroutine, because a single step can take long: the store may be slow to create, verify or sync
+// files, and a chunk may take minutes at a low rate.
 func (i *install) report(ctx context.Context) {
 	reported := int64(0)
 	for sleep(ctx, progressInterval) == nil {

@@ -10,9 +10,9 @@ import (
 const (
 	// The first unpacedBytes of each snapshot are written without a rate limit, so that small snapshots never wait.
 	unpacedBytes = 1 << 20
-	// leadOverLog is the minimum speed of writing a snapshot, as a multiple of the log's growth. That is enough to
-	// finish in time: by default the next snapshot is due only after the log has grown by at least three quarters of
-	// the snapshot's size.
+	// leadOverLog is the minimum speed of writing a snapshot, as a multiple of the log's growth. At that speed a
+	// snapshot is finished before the next one is due, because by default the next snapshot is due only after the log
+	// has grown by at least three quarters of the snapshot's size.
 	leadOverLog = 2
 	// freeingGain is how many times faster old snapshots are deleted than new ones are written.
 	freeingGain = 4
@@ -51,8 +51,8 @@ func (p *pace) wrote(bytes int) error {
 // freed is called after each piece of an old snapshot is deleted. It reports whether to continue.
 func (p *pace) freed(bytes int) bool { return p.wrote(bytes/freeingGain) == nil }
 
-// urgent reports whether the snapshot must be written at full speed, because otherwise a log would outgrow its
-// snapshots or its disk, or because commands are waiting for this snapshot.
+// urgent reports whether the snapshot must be written at full speed. That is the case if it is overdue, or falls behind
+// the log's growth. It is also the case if a trial restore or another member's urgent snapshot is waiting.
 func (p *pace) urgent() bool {
 	p.saver.mu.Lock()
 	logged, due := p.saver.schedule.Since(p.last, p.logBytes)

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// The rates are in bytes per second. Below minRate, the point-in-time view of a large state would be held for
-	// hours.
+	// The rates are in bytes per second. At less than minRate, a snapshot of a large state would hold its point-in-time
+	// view for hours.
 	firstRate = 64 << 20
 	minRate   = 32 << 20
 
@@ -41,8 +41,8 @@ type window struct {
 // synced records the duration of a write to the log.
 func (p *pacer) synced(now time.Time, took time.Duration) {
 	if took <= 0 {
-		// Syncs take no time in virtual time. Don't pace there: a Save that sleeps with a lock held would stop the
-		// clock.
+		// Syncs take no time on a virtual clock. Don't limit the rate then, because a Save that sleeps while holding a
+		// lock would stop the virtual clock.
 		return
 	}
 	p.mu.Lock()

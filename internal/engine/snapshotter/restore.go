@@ -19,7 +19,7 @@ import (
 // restoreChunkBytes is the size of the chunks in which a backup is sent through the log.
 const restoreChunkBytes = 512 << 10
 
-// slowPadding is the number of entries from which padding the log takes more than a few seconds.
+// slowPadding is the number of padding entries above which padding the log takes more than a few seconds.
 const slowPadding = 1_000_000
 
 // Propose proposes an entry of a restore, without blocking. It calls done once, with the entry's
@@ -76,8 +76,8 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	return raft.Committed, nil
 }
 
-// abandon makes members discard the chunks that they have staged for a restore. If the proposal is lost, a member that
-// wants to take a snapshot proposes it again; see [member.SaveSchedule.End].
+// abandon proposes an entry that makes members discard the chunks that they have staged for a restore. If the proposal
+// is lost, the next member that wants to take a snapshot repeats it; see [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
 	end := message.RestoreChunk{ID: id, Abandon: true}
 	s.o.Propose(end.Encode(), func(raft.Index, any, error) {})
@@ -92,8 +92,7 @@ type sender struct {
 	buffer      []byte
 }
 
-// read copies the backup to disk, because all of it has to be verified before the first chunk is
-// sent.
+// read copies the backup to disk, because the whole backup has to be verified before the first chunk is sent.
 func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	sum := raft.NewChecksum()
 	r = io.TeeReader(r, backupWriter{ctx, b.snapshotter.life, sum})
@@ -173,8 +172,8 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 
 func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome) error {
 	p.Chunk.Data = b.buffer[:p.Length]
-	// The entries of the trial restore have no data, so this does not touch the backup while the trial may be reading
-	// it.
+	// The entries of a trial restore have no data. For them this reads nothing, and so can't race with the trial, which
+	// may be reading the backup.
 	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
 	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)

@@ -39,8 +39,9 @@ type server struct {
 // maxRefused bounds server.refused. Each installing member has at most four requests in flight.
 const maxRefused = 256
 
-// letThrough reports whether to pass a throttled request to the store anyway, which it does once per keepAliveInterval.
-// Only requests keep the store from removing a snapshot, and at a low rate a member may be throttled for minutes.
+// letThrough reports whether to pass a throttled request to the store anyway. It allows that once per keepAliveInterval
+// for each distinct request. The store keeps a snapshot only while it gets requests, and at a low rate a member may be
+// throttled for minutes.
 func (v *server) letThrough(now time.Duration, request []byte) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxSaves limits a Host's concurrent snapshots, and so the states that are held in memory for them, and the syncs
-	// that compete with the log's.
+	// maxSaves limits how many snapshots a Host takes at once. Each snapshot holds a state in memory, and its syncs
+	// compete with the log's syncs.
 	maxSaves = 4
-	// maxInstalls limits a Host's concurrent installs. It leaves capacity for admin requests: an install has four
-	// requests in flight, and a process serves 16 by default.
+	// maxInstalls limits a Host's concurrent installs. It leaves capacity for admin requests: three installs have up to
+	// 12 requests in flight, and by default a process serves 16 at once.
 	maxInstalls = 3
 )
 
@@ -32,8 +32,9 @@ type Shared struct {
 	pacer    pacer
 }
 
-// NewShared returns the budgets of a Host. All its members together send at most bytesPerSecond of
-// snapshots, and receive as many; 0 and negative values are as in [snapshot.Policy].
+// NewShared returns the budgets of a Host. bytesPerSecond limits the rate at which all of its members together send
+// snapshots, and separately the rate at which they receive them. 0 and negative values have the same meaning as in
+// [snapshot.Policy].
 func NewShared(bytesPerSecond int64) *Shared {
 	p := snapshot.Policy{BytesPerSecond: bytesPerSecond}.WithDefaults()
 	return &Shared{

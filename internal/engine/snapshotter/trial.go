@@ -130,8 +130,8 @@ func (s *Snapshotter) runTrial(
 const readerPatience = 10
 
 // awaitReaders waits for the reads in progress, and reports whether they have finished. A read may itself wait for a
-// command or another read, and so for the trial. To avoid that deadlock the trial times out, and waits twice as long
-// the next time.
+// command or for another read, both of which the trial restore blocks. To avoid that deadlock, awaitReaders times out,
+// and waits twice as long on the next attempt.
 func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	for range readerPatience << min(c.retries, 16) {
 		select {

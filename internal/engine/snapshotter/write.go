@@ -16,8 +16,8 @@ const (
 	// machinePatience is how long a snapshot keeps its slot of the Host's budget while the state machine writes
 	// nothing.
 	machinePatience = time.Second
-	// Once a group has applied busyBytes since its last snapshot, its next snapshot has priority over those that are
-	// due only by age.
+	// Once a group has applied busyBytes since its last snapshot, its next snapshot has priority over snapshots that
+	// are due only because time has passed.
 	busyBytes = 1 << 20
 )
 
