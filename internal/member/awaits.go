@@ -10,9 +10,9 @@ import (
 // leader cause no output, and neither do most applied entries. Such progress is only stored, and the member's next turn
 // picks it up.
 //
-// Invariant: a producer stores its progress and then calls Written or Applied; a turn calls All and then loads the
-// progress. So either that turn sees the progress, or the producer is told to wake the member, or the producer's answer
-// reflects the state at the end of that turn. No wake-up is lost.
+// Invariant: no wake-up is lost. The writer or applier stores its progress, and then calls Written or Applied. A turn
+// calls All, and then loads the progress. So if a turn misses the progress, Written or Applied is called after All.
+// That call returns true during the turn, and afterwards returns what the member needed at the end of the turn.
 type Awaits struct{ waiting atomic.Uint32 }
 
 // These bits are set for the kinds of progress that need not wake the member.

@@ -90,8 +90,8 @@ func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 }
 
 // onInstalled fails the commands whose entries an installed snapshot has replaced. The snapshot does not show which of
-// them were committed, except for commands with the term of its last entry: the same leader appended both, so the
-// snapshot includes them (§5.3, Log Matching).
+// those commands were committed. The exception is a command with the same term as the snapshot's last entry: one leader
+// appended both entries, so the snapshot includes the command (§5.3, Log Matching).
 func (c *Commands[C]) onInstalled(last raft.LogID) {
 	for {
 		at, one, ok := c.placed.next(last.Index)

@@ -65,12 +65,12 @@ type Levels struct {
 
 // Verifying holds the inputs for the consistency check that compares the states of the members.
 type Verifying struct {
-	// After is set when a caller waits for a comparison at an index higher than After.
+	// After, if not 0, means that a caller waits for a comparison at a higher index.
 	After raft.Index
 	// Digest is the newest digest of this member's state. See [apply.Applier].Compare.
 	Digest message.Digest
-	// Paced is set if the Host limits concurrent comparisons. The member then starts one only while Permits is not
-	// zero.
+	// Paced is set if the Host limits concurrent comparisons. The member then starts a comparison only while Permits is
+	// not zero.
 	Paced   bool
 	Permits int
 }

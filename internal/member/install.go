@@ -66,8 +66,7 @@ const (
 )
 
 // NewInstall starts installing the snapshot meta. last is the member's previous install, or nil. A leader may keep
-// announcing a snapshot that it does not have, so the backoff before asking it for another snapshot carries over from
-// last.
+// announcing a snapshot that it does not have, so the backoff after a missing snapshot carries over from last.
 func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	i := &Install{meta: meta}
 	if last != nil {

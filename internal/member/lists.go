@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// compactAt is the number of removed elements at the front of a slice from which on the slice may be compacted.
+// compactAt is how many removed elements must be at the front of a slice before the slice may be compacted.
 const compactAt = 1024
 
 // queue stores values under consecutive ids, so that the position of a value is its id minus base. A removed value is

@@ -39,7 +39,7 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	// shortcuts came with the core's latest output in this turn. Any input to the core clears them.
+	// shortcuts is copied from the core's latest output in this turn. Any input to the core clears it.
 	shortcuts core.Shortcuts
 	// levels and applied are the values that were last passed to the core.
 	levels  Levels
@@ -47,7 +47,7 @@ type Member[C Proposer] struct {
 	// applying collects the next batch of work for the applier.
 	applying apply.Work
 
-	// TrimCache limits the size of an apply batch to one of these two values.
+	// minApplyBytes and maxApplyBytes are the two size limits for an apply batch, between which TrimCache switches.
 	minApplyBytes, maxApplyBytes int
 
 	sharedLog bool

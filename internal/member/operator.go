@@ -25,8 +25,8 @@ type Tuning struct {
 // Reset is a forced recovery: it replaces the group's voters without a quorum. See [core.Core.ResetPeers].
 type Reset struct {
 	Voters []raft.Peer
-	// Done is called once, with [raft.Committed] when the new configuration is on this member's disk. It must not
-	// block. It may query the member only if err is nil.
+	// Done is called once. On success it gets [raft.Committed], when the new configuration is on this member's disk.
+	// Done must not block. It may query the member only if err is nil.
 	Done func(o raft.Outcome, err error)
 
 	until raft.Index // the index of the new configuration entry

@@ -40,7 +40,8 @@ func (r *Readable) Publish(now *core.Readable) {
 	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
-	// When the time is cleared, keep the old index: a reader that has already loaded the old time needs it.
+	// When freshAt is cleared, keep the old freshIndex. A reader that has already loaded the old freshAt still needs
+	// it.
 	if now.Fresh.At != 0 {
 		r.freshIndex.Store(uint64(now.Fresh.Index))
 	}

@@ -16,8 +16,8 @@ import (
 // But a reply may be lost, and a request may arrive late, at a member that leads again by then. So every change carries
 // the index of the configuration that it modifies. The leader makes the change only if that configuration is still the
 // newest, and it recognizes duplicates ([core.Core.Change]). If the caller did not specify an index, the client uses
-// that of this member's newest configuration. If the leader has a newer configuration, the client retries with its
-// index, unless the change may already have been made.
+// the index of this member's newest configuration. If the leader has a newer configuration, the client retries with the
+// leader's index, unless the change may already have been made.
 //
 // The host executes the step that Next returns, and reports the outcome with Replied or Decided.
 type AdminClient struct {
@@ -131,7 +131,7 @@ func (c *AdminClient) attempt(
 	if open := c.accepted || c.lost > 0; open && leader.ID != c.target {
 		c.unsure, c.accepted, c.lost = true, false, 0
 		if c.request.Op == OpTransfer && (c.request.To == "" || c.request.To == leader.ID) {
-			return c.end(AdminReply{To: leader.ID}) // an acceptable member leads now, so the transfer is done
+			return c.end(AdminReply{To: leader.ID}) // the requested member leads now, or any new leader was acceptable
 		}
 	}
 	if c.unbound && c.request.IfIndex == 0 {

@@ -86,8 +86,8 @@ func NewAdminServer(electionTimeout time.Duration) *AdminServer {
 }
 
 // Receive handles a request. A local caller gets its reply when the outcome is known. A remote caller is told to poll
-// again after a while. It may poll even if it is no longer allowed to send new requests, because its request may have
-// removed it from the group.
+// again after a while. A remote caller may poll even if it is no longer authorized to send new requests, because the
+// pending request may have removed that caller from the group.
 func (s *AdminServer) Receive(now time.Duration, r AdminRequest, who AdminCaller) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool {
 		return q.ID == r.ID && q.From == r.From

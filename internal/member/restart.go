@@ -86,8 +86,8 @@ func openVerified(
 // Different commands could later be committed at those indexes.
 func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	last := max(log.Last.Index, r.Snapshot.Last.Index)
-	// After an import, the first entry is a configuration. A state machine that last applied a command at that index
-	// was following a different log.
+	// After an import, the log's first entry is a configuration. If the state machine claims to have applied a command
+	// at the index of a configuration, it was following a different log.
 	isCommand := r.Kept <= max(r.Snapshot.Last.Index, r.Damaged.Last.Index) ||
 		!slices.ContainsFunc(log.Configurations, func(e raft.Entry) bool { return e.Index == r.Kept })
 	if r.Kept <= last && isCommand {

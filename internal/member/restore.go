@@ -207,7 +207,7 @@ func (r *Restore) stagingError(s *sentChunk) error {
 		r.ending = false
 		return s.err
 	case refused != nil && !errors.Is(refused, apply.ErrRestoreEnded):
-		r.lost = false // members reject the backup, so they did not restore it the first time either
+		r.lost = false // members reject the backup, so they also rejected an earlier last chunk
 	}
 	r.ending = false
 	return refused

@@ -40,9 +40,9 @@ type SaveSchedule struct {
 	asked   bool // a caller waits for a snapshot
 	working bool // a snapshot is being taken
 
-	// wanted says who needs the state in the next snapshot.
+	// wanted says who needs the next snapshot to contain the state.
 	wanted stateDemand
-	// taking says who needs the state in the snapshot being taken, or needed it in the last attempt.
+	// taking is like wanted, for the snapshot that is being taken, or else for the last attempt.
 	taking stateDemand
 	// noMark is the time until which the policy triggers no metadata-only snapshot. See offerTime.
 	noMark time.Duration
@@ -96,8 +96,8 @@ const (
 	// need yet another full one.
 	offerTime = time.Minute
 	// needTime is how long another member's request for a full snapshot stays valid. A member that still needs the
-	// snapshot asks again in time. The request must expire, or a state that does not fit on the disk would fill the
-	// disk again and again.
+	// snapshot asks again before then. Without the expiry, a snapshot that is too large for the disk would be retried
+	// forever, and fill the disk each time.
 	needTime = 2 * lastSavePause
 )
 
@@ -169,9 +169,9 @@ func (s *SaveSchedule) Applied(i raft.Index, bytes int64) { s.applied, s.bytes =
 // Replace schedules a new snapshot, because the newest one is damaged or missing.
 func (s *SaveSchedule) Replace() { s.replace = true }
 
-// CheckNewest reports whether the store has lost its newest snapshot, given the last index of the newest one that it
-// still has. The store drops a snapshot that turns out to be damaged. A replacement is then scheduled, because
-// followers can't catch up without it.
+// CheckNewest reports whether the store has dropped its newest snapshot as damaged. newest is the last index of the
+// newest snapshot that the store still has. CheckNewest schedules a replacement for a dropped snapshot, because
+// followers can't catch up without one.
 func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	if newest < s.covered {
 		s.replace = true
@@ -261,9 +261,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since returns the size of the entries that were applied after the state being saved, which was captured at index last
-// and byte count bytes. The snapshot is overdue if the log is already long enough for the next one, or if the newest
-// snapshot is damaged.
+// Since returns the size of the entries that were applied since the state was captured for the snapshot in progress.
+// last and bytes are the applier's index and byte count at that capture. The snapshot is overdue if the log has already
+// grown enough to trigger the next snapshot, or if the newest snapshot is damaged.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||
@@ -314,7 +314,7 @@ func (s *SaveSchedule) Deadline() (time.Duration, bool) {
 		return 0, false
 	case s.due(s.quietUntil):
 		return s.quietUntil, true
-	case s.noMark > 0: // entries that are applied in the meantime may make a snapshot due then
+	case s.noMark > 0: // entries that are applied in the meantime may make a snapshot due at noMark
 		return max(s.quietUntil, s.noMark), true
 	case s.every > 0 && s.applied > s.covered:
 		return max(s.coveredAt+s.every, s.quietUntil), true

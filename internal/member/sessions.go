@@ -23,7 +23,7 @@ const (
 type Attempts struct {
 	// Plain is set if the command belongs to no session. It is then retried only if it was not appended.
 	Plain bool
-	// All is set if these are all attempts: nobody else has proposed the same command, or will do so.
+	// All is set if this value tracks every attempt of the command: nobody else has proposed it, or will do so.
 	All   bool
 	maybe bool // an earlier attempt may have been appended
 }
@@ -41,7 +41,7 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 		}
 		return RetryNever, o
 	}
-	if is(raft.ErrCompacted) { // a snapshot has replaced the entry, and its session table has the result
+	if is(raft.ErrCompacted) { // a snapshot has replaced the entry; a retry gets the result from its sessions
 		a.maybe = true
 		return RetryLeader, o
 	}
@@ -72,7 +72,7 @@ type Numbers struct {
 }
 
 // Next returns the number of the next command, and the number up to which all commands are answered. It returns false
-// if an old command is still unanswered, so that the group would have to remember too many results.
+// if the oldest unanswered command is too far behind, because the group would then have to remember too many results.
 func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	if n.last-n.answered >= apply.SessionWindow {
 		return 0, 0, false

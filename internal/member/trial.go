@@ -21,8 +21,8 @@ type Trial struct {
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 
-// ErrNotTried means that a backup was not tried, because this member could not have returned to its
-// own state afterwards.
+// ErrNotTried means that a trial restore was skipped, because this member could not take the snapshot from which it
+// would restore its own state afterwards.
 var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
 	"and that failed")
 

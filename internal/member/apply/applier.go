@@ -48,8 +48,8 @@ type Applier struct {
 	// Stage creates temporary storage for a backup that arrives through the log. If it is nil, such entries fail the
 	// member.
 	Stage func() (Staged, error)
-	// Try, if set, is called at every opportunity for a trial restore ([Trial]). It returns nil unless it has performed
-	// the trial.
+	// Try, if set, is called at each entry at which a trial restore ([Trial]) is possible. It returns nil unless it has
+	// performed the trial.
 	Try func(Trial) *Verdict
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
@@ -74,7 +74,7 @@ type Applier struct {
 	history history
 	ledger  Ledger
 	staging staging
-	// restored is [raft.SnapshotMeta].Restored at the applied entry.
+	// restored is the value of [raft.SnapshotMeta].Restored as of the last applied entry.
 	restored raft.Index
 	offered  raft.Index // the index of the last comparison that was passed to Compare
 	trying   bool       // a call of Try is in progress
@@ -133,8 +133,9 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	return a.fault
 }
 
-// refuseRest notifies the waiters of the entries that were not applied. It notifies each once and in order, even if
-// some of them end the goroutine, because [Runner.Stop] identifies the remaining waiters by counting.
+// refuseRest notifies the waiters of the entries that were not applied. It notifies each waiter once and in order, even
+// if a waiter calls runtime.Goexit. [Runner.Stop] relies on that order, because it finds the remaining waiters by
+// counting the notified ones.
 func (a *Applier) refuseRest(entries []raft.Entry, waiters []Waiter) {
 	defer func() {
 		if a.done < len(entries) {
@@ -281,9 +282,9 @@ func (a *Applier) checkNext(e *raft.Entry) bool {
 	return a.fault == nil
 }
 
-// setTime raises the entry's timestamp to that of the entries before it, so that time never goes backwards although
-// leaders have different clocks, and clocks can be set back. The result depends only on the log, so it is the same on
-// every member.
+// setTime raises the entry's timestamp to the latest timestamp of the preceding entries. So time never goes backwards,
+// although leaders have different clocks, and clocks can be set back. The result depends only on the log, so it is the
+// same on every member.
 func (a *Applier) setTime(e *raft.Entry) {
 	if e.Time != a.time { // usually equal, because entries that are appended together share a timestamp
 		a.compareTime(e)
@@ -334,7 +335,8 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 }
 
 // ErrNotKept is the error of [Applier.Answer] if a command was applied so long ago that its result is no longer kept.
-// Unlike [ErrNoResult], it does not prove for a session's command that the session had not expired.
+// Unlike [ErrNoResult], it does not prove that a session's command took effect, because the session may have expired
+// first.
 var ErrNotKept = errors.New("the command was applied, but its result is no longer available")
 
 // Answer notifies a waiter whose command may have been applied already. That happens when a command

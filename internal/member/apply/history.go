@@ -105,8 +105,8 @@ func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) 
 			break
 		}
 		term = r.term
-		// The terms of the entries that a snapshot has replaced are unknown, but no later than the term of its last
-		// entry. If that entry has the term in which the command was appended, the same leader wrote both, so the
+		// The terms of the entries that a snapshot has replaced are unknown, but no later than the term of the
+		// snapshot's last entry. If the command was appended in that same term, one leader wrote both entries, so the
 		// snapshot covers the command (§5.3, Log Matching).
 		if term == 0 && i+1 < len(h.runs) && h.runs[i+1].term <= at.Term {
 			term = h.runs[i+1].term

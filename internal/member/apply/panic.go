@@ -17,7 +17,8 @@ type Panic struct {
 	Stack []byte
 	// Detail says more about the entry that Where names, or is empty.
 	Detail string
-	// Argument is a bounded form of the argument of the command that has panicked. It is empty if that is not known.
+	// Argument describes the argument of the command that panicked, shortened if necessary. It is empty if the argument
+	// is unknown.
 	Argument string
 }
 
@@ -57,8 +58,8 @@ func (p *Panic) summary() string {
 // Unwrap returns the panic's value as an error.
 func (p *Panic) Unwrap() error { return p.Cause }
 
-// ForCallers returns a member's fault in the form that its callers get. The text lacks the argument of a command that
-// has panicked, because a service passes errors on to its clients, and the argument is the data of another client.
+// ForCallers returns the error that callers get when the member has failed with fault. Its text omits the argument of a
+// command that panicked. That argument is one client's data, and a service may pass the error on to other clients.
 func ForCallers(fault error) error {
 	if p, ok := errors.AsType[*Panic](fault); ok && p.Argument != "" {
 		return withoutArgument{fault, p.summary()}
@@ -77,8 +78,8 @@ func (e withoutArgument) Error() string { return e.text }
 // Unwrap is for [errors.Is].
 func (e withoutArgument) Unwrap() error { return e.fault }
 
-// locatePanic returns the error for a panic of the state machine, with the entry that has caused it, as exactly as that
-// is known. It must be called by the deferred function.
+// locatePanic returns the error for a panic of the state machine. The error names the entry, or else the batch, that
+// caused the panic. locatePanic must be called by the deferred function.
 func (a *Applier) locatePanic(panicked any) *Panic {
 	at, detail, argument := a.at, "", ""
 	if a.batchEnd > a.at {

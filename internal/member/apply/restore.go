@@ -23,9 +23,8 @@ type Staged interface {
 	io.Closer // discards the backup
 }
 
-// RestoringError means that no snapshot can be taken, because a backup is being staged. A snapshot
-// would not contain the staged chunks, and the log entries that do might be compacted. It wraps
-// [raft.ErrBusy].
+// RestoringError means that no snapshot can be taken, because a backup is being staged. A snapshot would not contain
+// the staged chunks, and the log entries that contain them might then be compacted. It wraps [raft.ErrBusy].
 type RestoringError struct {
 	ID     uint64     // identifies the restore
 	First  raft.Index // the first entry of the restore
@@ -56,7 +55,7 @@ type staging struct {
 	sum    hash.Hash32 // the checksum of the chunks so far
 	backup Staged      // nil if nothing is staged
 	// done is the ID of the last restore that was completed here. A member that has started from a later snapshot does
-	// not know it, so it may affect only the result of an entry, never the state.
+	// not know this ID, so the field must affect only the result of an entry, never the state.
 	done uint64
 }
 
@@ -178,7 +177,7 @@ type restored struct {
 func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 	meta, now := backup.Meta(), a.time
 	if meta.Time.After(a.time) {
-		now = meta.Time // the restored state has already seen this time
+		now = meta.Time // the restored state machine has already seen the backup's later timestamp
 	}
 	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
 	meta.Restored = a.restored

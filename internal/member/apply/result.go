@@ -12,8 +12,8 @@ import (
 
 // result is the stored result of a session's command, which may be retried. It is encoded when the command is applied,
 // because the caller may modify the value, and because snapshots contain it. A value without a lossless encoding is
-// kept in memory instead, and is lost when it changes or the member restarts. An error is kept in both forms, so that
-// errors.Is works with it until then.
+// kept in memory instead, and is lost when the value changes or the member restarts. An error is both encoded and kept
+// in memory, so that errors.Is works for as long as the original error exists.
 type result struct {
 	encoded []byte // nil if the value has no encoding
 	live    *live  // nil if the encoding suffices; if both are nil, the result is lost
@@ -118,8 +118,9 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError encodes the text of an error. It returns nil if the Error method panics, or if the value stands for
-// success, as a nil *MyError or a code of 0 does: its text would be decoded as a real error.
+// encodeError encodes the text of an error. It returns nil if the Error method panics. It also returns nil for a value
+// that stands for success, such as a nil *MyError or an error code of 0, because the text would be decoded as a real
+// error.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil

@@ -94,7 +94,8 @@ func (r *Runner) PinDuring(f func()) {
 		defer close(done)
 		f()
 	}()
-	defer r.wakeUp() // the loop below consumes the wake-ups for newly queued work
+	// Wake the runner afterwards, because the loop below consumes the wake-ups for newly queued work.
+	defer r.wakeUp()
 	for {
 		r.takePin()
 		select {

@@ -14,7 +14,7 @@ func isCommand(e *raft.Entry) bool {
 }
 
 // decodeSession decodes a session entry. It returns an error only if members of a newer release may understand the
-// entry. A corrupt entry, which no member understands, gets a known outcome that is the same on every member.
+// entry. No member understands a corrupt entry, so all members reject it alike, with the outcome in known.
 func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
 	c, err = message.DecodeSession(e.Data)
 	switch {

@@ -21,8 +21,8 @@ type SessionLimits struct {
 var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
 
 const (
-	// SessionWindow limits how far a command's number may exceed the number up to which all commands of its session are
-	// answered.
+	// SessionWindow limits how far the number of a session's newest command may be ahead of its oldest unanswered
+	// command.
 	SessionWindow = 1024
 	// maxResultBytes limits the total size of the stored results. Beyond it, the results of the least recently used
 	// sessions are dropped, but the sessions stay.

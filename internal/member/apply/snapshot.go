@@ -73,8 +73,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}()
 	err = a.makeDurable()
 	state := a.kept
-	// Before a trial restore, record the state at the current index. Whatever a crash during the trial leaves in the
-	// state machine then has a lower index, and is replaced by this snapshot at the next start.
+	// Before a trial restore, record the state at the current index. If the member crashes during the trial, the state
+	// machine is left at a lower index, so the next start restores this snapshot.
 	if a.trying {
 		withState, state = true, a.applied.Index
 	}

@@ -105,8 +105,8 @@ func verdictOf(refusal error) *Verdict {
 	return &Verdict{refusal}
 }
 
-// errLeftByTrial is the error of a member that stopped during a trial restore, and has since lost the snapshot of its
-// real state.
+// errLeftByTrial is the error of a member that stopped during a trial restore, and has since lost the snapshot that it
+// took before the trial.
 var errLeftByTrial = fmt.Errorf("%w: the state machine holds a backup that this member was trying "+
 	"when it ended, and the snapshot of its real state is lost. Move the data of the state machine "+
 	"away: the member then gets the state from the others", raft.ErrCorrupt)

@@ -10,7 +10,7 @@ import (
 type typedMachine interface {
 	// RunningCommand describes the command that is being applied, or has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
-	// BeforeTrial returns a command without the parts that its trial has added.
+	// BeforeTrial returns cmd as its caller submitted it, without the data that the command's trial run has added.
 	BeforeTrial(cmd []byte) []byte
 }
 
@@ -25,8 +25,8 @@ func findTyped(sm fsm.StateMachine) typedMachine {
 	return nil
 }
 
-// asSent returns a session's command in the form by which its retries are recognized. Each attempt of a typed command
-// has a trial of its own, so the entries of two attempts may differ.
+// asSent returns a session's command as its caller submitted it, so that retries can be recognized. Each attempt of a
+// typed command has its own trial run, which adds data, so the entries of two attempts may differ.
 func (a *Applier) asSent(c *message.Session) *message.Session {
 	if a.typed == nil {
 		return c

@@ -8,8 +8,8 @@ import (
 )
 
 // NewWitness returns the applier of a witness that has applied the log up to an index. It tracks the configurations,
-// and skips all other entries. Its snapshots have only metadata, and refer to a state that no member has, so a member
-// with a state machine never starts from one.
+// and skips all other entries. Its snapshots have only metadata, and refer to a state that no member has. So a member
+// with a state machine never starts from a witness's snapshot.
 func NewWitness(applied raft.Index) *Applier {
 	a := New(noState{}, applied)
 	a.witness, a.Version = true, math.MaxUint32

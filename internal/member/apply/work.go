@@ -8,7 +8,7 @@ type Work struct {
 	Entries []raft.Entry // the entries that follow those enqueued before
 	Waiters []Waiter     // one for each entry, nil where nobody waits
 	Restore *Restoration // a snapshot to restore after Entries, or nil
-	Late    []Late       // the waiters for entries that were enqueued without them
+	Late    []Late       // the waiters that arrived after their entries were enqueued
 	Leads   raft.Term    // the term in which this member is the leader, or 0
 	Cause   error        // why the member no longer leads
 	Keep    bool         // see [Applier.KeepResults]
@@ -27,7 +27,7 @@ type restore struct {
 	Restoration
 }
 
-// Late is a waiter for an entry that was enqueued without it: see [Applier.Answer].
+// Late is a waiter that arrived after its entry was enqueued. See [Applier.Answer].
 type Late struct {
 	At     raft.LogID
 	Waiter Waiter

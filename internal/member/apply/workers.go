@@ -11,8 +11,8 @@ import (
 const linger = 100 * time.Millisecond
 
 // Workers is a pool of goroutines that the runners of many groups share. Its size has no limit, so that a stuck state
-// machine blocks no other. Yet a few workers are enough for thousands of quick state machines, because a worker moves
-// from one runner to the next, and only one worker is woken at a time.
+// machine blocks no other state machine. Yet a few workers are enough for thousands of quick state machines, because a
+// worker moves from one runner to the next, and only one worker is woken at a time.
 //
 // Invariant: while a runner is in the queue, some worker has been woken or started, and has not yet looked at the
 // queue.
@@ -74,8 +74,8 @@ func (w *Workers) call() {
 	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
 }
 
-// work is a worker's goroutine. The pool does not rely on a worker while it runs user code, which may end the
-// goroutine.
+// work is a worker's goroutine. User code may end this goroutine, so the pool does not count on a worker that is
+// running user code.
 func (w *Workers) work() {
 	wake := make(chan struct{}, 1)
 	for called := true; called; _, called = <-wake {

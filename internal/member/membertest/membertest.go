@@ -49,8 +49,8 @@ func Start(
 	return &Member{Member: m, levels: member.Levels{Room: member.UnlimitedRoom}, turning: true}, nil
 }
 
-// feed passes all inputs to the member. The wall clock is set to the monotonic time, which the core treats as a clock
-// that was never set.
+// feed passes all inputs to the member. The wall clock is set to the monotonic time, so that the core treats the wall
+// clock as never set.
 func (m *Member) feed(now time.Duration) {
 	m.Awaits.All()
 	m.applied, m.turning = false, true
