@@ -38,8 +38,8 @@ func (m actorsMember) Now() time.Time                 { return m.node.replica.En
 func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
 func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
 
-// maxOwnCommands limits the commands in flight that the state machines of a Host have proposed themselves. When the
-// alarms of thousands of groups are due at once, clients' commands wait behind at most this many.
+// maxOwnCommands limits the commands in flight that the state machines of a Host have proposed themselves. So even if
+// the alarms of thousands of groups are due at once, a client's command waits behind at most this many alarm commands.
 const maxOwnCommands = 128
 
 func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {

@@ -87,14 +87,13 @@ func collect[T any, F ~func(*T)](opts []F) (T, error) {
 	return o, nil
 }
 
-// Submit does what [Node.Apply] does without waiting: it calls done, exactly once, with what Apply
-// would return. The function runs in a goroutine of the member and delays the results of other
-// commands, so it must not block. It may call Submit.
+// Submit does what [Node.Apply] does without waiting: it calls done, exactly once, with what Apply would return. The
+// callback runs in a goroutine of the member and delays the results of other commands, so it must not block. It may
+// call Submit.
 //
-// Submit does not wait for a leader either: the error is then [raft.ErrNoLeader], or
-// [raft.ErrTransferring] while leadership is being transferred. The caller may change cmd
-// afterwards. If tens of thousands of rejected commands are waiting for their functions to be
-// called, Submit calls done itself.
+// Submit does not wait for a leader either: the error is then [raft.ErrNoLeader], or [raft.ErrTransferring] while
+// leadership is being transferred. The caller may change cmd afterwards. If tens of thousands of rejected commands are
+// waiting for their callbacks, Submit calls done in the caller's goroutine.
 func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption) {
 	o, err := commandOptions(opts)
 	n.replica.Submit(cmd, callback(done), o, err)

@@ -16,13 +16,13 @@ var (
 	errNilWriter = errors.New("the writer is nil")
 )
 
-// SnapshotPolicy says when a member takes snapshots by itself, and how much it keeps.
+// SnapshotPolicy says when a member takes snapshots by itself, and how many snapshots and log entries it keeps.
 type SnapshotPolicy = snapshot.Policy
 
 // Snapshot takes a snapshot of everything that this member has applied. It returns when the snapshot is durable. On a
 // witness, or with an fsm.Durable state machine, the snapshot contains only metadata. If nothing was applied since the
-// newest snapshot, it returns that snapshot. A call joins a snapshot in progress if that covers enough. Canceling ctx
-// does not cancel the snapshot.
+// newest snapshot, it returns that snapshot. A call joins a snapshot in progress if that snapshot covers everything
+// applied before the call. Canceling ctx does not cancel the snapshot.
 //
 // The error is that of the state machine's Snapshot or Save, or wraps [raft.ErrBusy] while a backup
 // is being restored, or [raft.ErrDiskFull]. The member continues to run after an error. Don't call
@@ -45,8 +45,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, erro
 	return n.backup(ctx, w, n.replica.Sound)
 }
 
-// BackupDiverged is [Node.Backup] for an operator who wants this member's state even if it has
-// diverged: to find the cause, or because it is the majority that is wrong.
+// BackupDiverged is like [Node.Backup], but works even if this member's state has diverged. Use it to investigate the
+// divergence, or when the majority has the wrong state.
 func (n *Node) BackupDiverged(ctx context.Context, w io.Writer) (raft.SnapshotMeta, error) {
 	return n.backup(ctx, w, n.replica.CheckFull)
 }
@@ -80,23 +80,21 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 	return g.w.Write(p)
 }
 
-// Restore replaces the state of the whole group with a backup that [Node.Backup] wrote. It may be
-// called on any member. All members restore the backup, also those that are down now. Once Restore
-// has returned nil, reads on any member see the backup or later state. Of two restores the later
-// one wins.
+// Restore replaces the state of the whole group with a backup that [Node.Backup] wrote. It may be called on any member.
+// All members restore the backup, including those that are down now. Once Restore has returned nil, reads on any member
+// see the backup or later state. If two restores overlap, the later one wins.
 //
 // This member first verifies the backup, and checks that its state machine can restore it; see fsm.BackupChecker.
-// Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore wraps that and
-// [raft.ErrFormat], and the group keeps its state.
+// Meanwhile this member applies nothing, and its reads wait. If the state machine returns an error, Restore wraps that
+// and [raft.ErrFormat], and the group keeps its state.
 //
-// Later commands get higher indexes than the backup has. So a log that is shorter, as in a new
-// group, is first padded with entries that do nothing. For a long history that is slow: use
-// [Import], or bootstrap the group with [Options].FirstIndex.
+// Later commands must get higher indexes than the backup's last index. So a shorter log, as in a new group, is first
+// padded with no-op entries. Padding is slow if the backup's index is high: use [Import], or bootstrap the group with
+// [Options].FirstIndex.
 //
-// Then the backup is sent through the log, which grows by its size on every member. Commands
-// that are committed before the last part of it are lost with the old state, although their callers
-// got a result. No snapshots are taken in the meantime. Restore survives a change of leader;
-// without a quorum it waits until ctx ends.
+// Then the backup is sent through the log, so every member's log grows by the size of the backup. Commands that are
+// committed before the backup's last chunk are lost with the old state, although their callers got a result. No
+// snapshots are taken in the meantime. Restore survives a change of leader; without a quorum it waits until ctx ends.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or [raft.ErrCorrupt] if it is
 // damaged or incomplete. Use [raft.OutcomeOf] to see whether the state may have been replaced. If another member can't
@@ -115,10 +113,10 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	return err
 }
 
-// Export writes the newest snapshot of a member that is not running to w, as a backup for [Import].
-// It uses the fields Dir, ID, Group and Cluster of the options. If the member can be started,
-// prefer [Node.Backup]: a backup also contains what was applied since the snapshot. Export is for
-// salvage and does not read the log, so like [Node.BackupDiverged] it writes any state.
+// Export writes the newest snapshot of a member that is not running to w, as a backup for [Import]. It uses the fields
+// Dir, ID, Group and Cluster of the options. If the member can be started, prefer [Node.Backup]: its backup also
+// contains the commands applied since the snapshot. Export is for salvage and does not read the log. So, like
+// [Node.BackupDiverged], it also writes a state that has diverged.
 func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 	if w == nil {
 		return meta, fmt.Errorf("raft: export: %w", errNilWriter)
@@ -130,11 +128,11 @@ func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 	return meta, nil
 }
 
-// Import creates the data directory of a member from a backup, to start a new group with the state
-// of an old one. Call it once for each first member of the new group, with the same backup and with
-// the options that the member is then started with. It uses the fields Dir, ID, Group, Cluster,
-// Peers, Learners, Store and Snapshots. Dir may hold other files, but no data of a member. To give
-// the new group another name than the old one, pass the backup through [snapshot.RenameExport].
+// Import creates the data directory of a member from a backup, to start a new group with the state of an old one. Call
+// it once for each initial member of the new group, with the same backup and with the options that the member is then
+// started with. It uses the fields Dir, ID, Group, Cluster, Peers, Learners, Store and Snapshots. Dir may hold other
+// files, but no data of a member. To give the new group another name than the old one, pass the backup through
+// [snapshot.RenameExport].
 //
 // The new group is distinct from the old one, and their members reject each other. So Import can't repair one member of
 // a group; start such a member with an empty directory. The new group has no witness at first: add the witness

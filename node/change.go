@@ -43,8 +43,8 @@ func Promote(id ...raft.PeerID) Change { return editIDs(message.EditPromote, id)
 // Demote makes voters learners.
 func Demote(id ...raft.PeerID) Change { return editIDs(message.EditDemote, id) }
 
-// SetAddr changes the address of a member. The change fails with [raft.ErrBadConfiguration] unless
-// a majority of the voters answers at the addresses that would then count.
+// SetAddr changes the address of a member. The change fails with [raft.ErrBadConfiguration] unless a majority of the
+// voters answers at the addresses in the resulting configuration.
 func SetAddr(id raft.PeerID, addr string) Change {
 	return edit(message.EditAddr, []raft.Peer{{ID: id, Addr: addr}}, nil)
 }
@@ -106,15 +106,14 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 	return reply.Configuration, err
 }
 
-// TransferLeadership makes another voter the leader (thesis §3.10), and returns which one when it
-// leads. It may be called on any member, which asks the leader. If to is empty, the leader chooses
-// among the voters that respond: the one with the highest priority, then the one with the longest
-// log.
+// TransferLeadership makes another voter the leader (thesis §3.10), and returns that voter once it leads. It may be
+// called on any member, which asks the leader. If to is empty, the leader chooses among the voters that respond: the
+// one with the highest priority, then the one with the longest log.
 //
 // During the transfer no commands are accepted: [Node.Apply] waits, and [Node.Submit] fails with
-// [raft.ErrTransferring]. If the target does not take over within an election timeout, the transfer
-// ends with [raft.ErrCatchUp], and the old leader continues. To call a transfer off, transfer
-// leadership to the member that leads. If the target has won by then, it takes over all the same.
+// [raft.ErrTransferring]. If the target does not take over within an election timeout, the transfer ends with
+// [raft.ErrCatchUp], and the old leader continues. To call a transfer off, transfer leadership to the member that
+// leads. If the target has already won its election, it takes over anyway.
 //
 // Other errors are [raft.ErrNotElectable] (the target is not a voter or must not lead, or no voter
 // responds), [raft.ErrChangeInProgress], [raft.ErrTransferring] (another transfer is in progress),

@@ -14,14 +14,15 @@ import (
 // replicas. It may be called on any voter in a [Host], and needs a leader. Data that a state
 // machine keeps itself is yours to delete, in admin.Replicas.Deleted.
 //
-// It returns nil when this replica is gone, and too few voters are left for a majority. A replica that has missed the
-// deletion deletes itself when it reaches one of the voters again. The name may be used again at once: the new group is
-// empty, and never mixes with replicas of the old one. Only the members learn of the deletion. So a Host from which a
-// replica has moved away still refuses to bootstrap a group of that name (see [Host.Remove]), until package placement
-// has sent it the deletion record.
+// DeleteGroup returns nil when this replica is gone, and too few voters are left for a majority. A replica that has
+// missed the deletion deletes itself when it reaches one of the voters again. The name may be used again at once: the
+// new group is empty, and never mixes with replicas of the old one. Only the members learn of the deletion. So a Host
+// from which a replica has moved away still refuses to bootstrap a group of that name (see [Host.Remove]), until
+// package placement has sent it the deletion record.
 //
-// If the group has deliveries of package typed, DeleteGroup first waits up to a minute for the events that were appended
-// before the call, so stop the writers first. If events still wait then, the error wraps typed.ErrUndelivered.
+// If the group delivers events with package typed, DeleteGroup first waits up to a minute until the events from before
+// the call are delivered, so stop the writers first. If events are still undelivered after that, the error wraps
+// typed.ErrUndelivered.
 //
 // After an error, see [raft.OutcomeOf]. Committed means that the deletion has begun, and that
 // nothing can stop it. The call may be repeated, also after this member has ended, and never
@@ -38,7 +39,8 @@ func (n *Node) DeleteGroup(ctx context.Context) error {
 	return n.replica.DeleteGroup(ctx)
 }
 
-// awaitDeliveries returns nil once this member has seen that no event of its group waits for a delivery.
+// awaitDeliveries waits until the events of package typed in this member's group are delivered. It fails if that takes
+// longer than bridge.DeletionPatience.
 func (n *Node) awaitDeliveries(ctx context.Context) error {
 	m := bridge.Find[bridge.Delivering](n.opts.StateMachine)
 	if m == nil || !m.MayDeliver() || n.replica.Deleted() {

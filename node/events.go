@@ -13,8 +13,8 @@ import (
 type Event struct {
 	Kind EventKind
 	Peer raft.PeerID // the other member, for EventPeerLost and EventPeerFound; empty for others
-	// Status is this member's status just after the event. It holds the details: the new leader, the
-	// new configuration, the snapshot, why the member is blocked or has failed.
+	// Status is this member's status just after the event. It holds the event's details, such as the new leader, or why
+	// the member has failed.
 	Status Status
 	// Dropped is the number of events that this reader has lost immediately before this one, because
 	// it was slow.
@@ -47,7 +47,8 @@ const (
 	EventPeerLost  EventKind = "peer-lost"
 	EventPeerFound EventKind = "peer-found"
 
-	// This member's disk has no room for new commands, or has room again. See Status.DiskFull.
+	// EventDiskFull reports that this member's disk has no space for new commands, and EventDiskFree that it has
+	// space again. See Status.DiskFull.
 	EventDiskFull EventKind = "disk-full"
 	EventDiskFree EventKind = "disk-free"
 
@@ -56,7 +57,7 @@ const (
 	EventBlocked   EventKind = "blocked"
 	EventUnblocked EventKind = "unblocked"
 
-	// One of these is the last event of every reader. The member was stopped, or it has failed; see Status.Fault.
+	// EventStopped or EventFailed is the last event of every reader. For the cause of a failure, see Status.Fault.
 	EventStopped EventKind = "stopped"
 	EventFailed  EventKind = "failed"
 )
@@ -96,15 +97,14 @@ func (e Event) String() string {
 //		isLeader.Store(e.Status.Role == node.Leader)
 //	}
 //
-// The loop ends after [EventStopped] or [EventFailed], or when ctx ends. There may be several at
-// once, and each sees all events. The first event is [EventInitial], so a reader need not ask for
-// the status before.
+// The loop ends after [EventStopped] or [EventFailed], or when ctx ends. Several loops may run at once, and each sees
+// all events. The first event is [EventInitial], so a reader need not ask for the status before.
 //
 // A slow reader never delays the member. When 64 events are queued for it, the oldest is dropped; see [Event].Dropped.
 // The status in each event is still complete. A condition that lasts for only a few milliseconds may not be reported.
 //
-// An event may be read late, when another member leads already, so isLeader above is only a hint.
-// For a command that only the leader may give, use [ExpectTerm] with the term in Status.
+// An event may be read late, when another member leads already, so isLeader above is only a hint. For a command that
+// only the leader may propose, use [ExpectTerm] with the term in Status.
 //
 // A witness can't do leader-only work, so the role in its events is never [Leader]. While it is the interim leader, the
 // role is [Follower], and Status.Leader is the witness itself.

@@ -22,12 +22,12 @@ type Health struct {
 	CanCommit bool
 	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
 	Spare int
-	// Unconfirmed lists the members that have no problem, but were not seen to work yet either, as in
-	// the first moments after an election or a restart. They don't count for Spare.
+	// Unconfirmed lists the members that have no problem, but have not yet been observed to work, as in the first
+	// moments after an election or a restart. They don't count for Spare.
 	Unconfirmed []raft.PeerID
 	// Problems should be solved, or waited out, before a member is stopped.
 	Problems []Finding
-	// Warnings are no reason to keep a member running: a wrong clock, for instance.
+	// Warnings describe conditions, such as a wrong clock, that don't make it unsafe to stop a member.
 	Warnings []Finding
 }
 
@@ -37,8 +37,8 @@ func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) ==
 // Finding is one problem or warning in a [Health].
 type Finding struct {
 	Member raft.PeerID // the affected member, or empty for the whole group
-	// Kind is for programs, such as "silent", "behind" or "disk-full". docs/HEALTH.md lists the
-	// kinds. Later releases may add some.
+	// Kind is a machine-readable category, such as "silent", "behind" or "disk-full". docs/HEALTH.md lists the kinds.
+	// Later releases may add some.
 	Kind string
 	Text string // for people: what is wrong, and what to do
 }

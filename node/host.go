@@ -25,7 +25,7 @@ type Host struct {
 	runtime *replica.Host
 
 	ownCommands chan struct{} // a semaphore of size maxOwnCommands
-	calls       *bridge.Calls // of all members
+	calls       *bridge.Calls // counts the typed commands and queries of all members
 }
 
 // adminHandle lets package admin store drain and deletion records in the Host that embeds it.
@@ -33,9 +33,9 @@ type adminHandle = notice.Handle
 
 // NewHost opens the data directory, and starts no group: see [Host.Stored] and [Host.Start].
 //
-// The error is that of [HostOptions.Validate], or wraps [raft.ErrWrongCluster] if Dir belongs to
-// another cluster or peer, [raft.ErrFormat] if it belongs to [Start], or [raft.ErrCorrupt] if the
-// log is damaged. If another process uses Dir, the error names it.
+// Invalid options cause the error of [HostOptions.Validate]. The error wraps [raft.ErrWrongCluster] if Dir belongs to
+// another cluster or peer, [raft.ErrFormat] if [Start] created Dir, and [raft.ErrCorrupt] if the log is damaged. If
+// another process uses Dir, the error names that process.
 func NewHost(o HostOptions) (*Host, error) {
 	return openHost(o, vfs.OS(), logmanager.SegmentOptions{})
 }
@@ -69,8 +69,8 @@ func (h *Host) Stop(ctx context.Context) error { return h.runtime.Stop(ctx) }
 // pending call of its members is completed. The end of single members does not close it.
 func (h *Host) Done() <-chan struct{} { return h.runtime.Done() }
 
-// Err returns why the Host has failed, with all its members: mostly, the log could not be written.
-// It is nil while the Host runs, and after Stop.
+// Err returns why the Host has failed, together with all its members. Usually the log could not be written. Err returns
+// nil while the Host runs, and after Stop.
 func (h *Host) Err() error { return h.runtime.Err() }
 
 // Metrics returns the sums over all members that the Host has run, including those that have stopped, so no count ever

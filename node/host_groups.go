@@ -24,13 +24,12 @@ var (
 // A member without data bootstraps its group only with [BootstrapIfEmpty]. Otherwise a process that has lost its volume
 // would bootstrap all its groups again.
 //
-// Start does not wait for the disk, so it is fine to start thousands of groups in a plain loop. A
-// new member does nothing until it is stored; after a crash before that, [Host.Stored] lacks it.
+// Start does not wait for the disk, so it is fine to start thousands of groups in a plain loop. A new member does
+// nothing until its first write is durable. After a crash before that write, [Host.Stored] does not list the group.
 //
-// Besides the errors of the function, there are [ErrGroupInUse], [ErrTooManyGroups],
-// [raft.ErrRemoved] (see [Host.Remove]), and [raft.ErrStopped] or [raft.ErrFailed] if the Host has
-// ended. A Host that is [HostStatus].Retired starts only the groups that it has stored. A group
-// with damaged data can be removed, and then started again.
+// Besides the errors of the function [Start], there are [ErrGroupInUse], [ErrTooManyGroups], [raft.ErrRemoved] (see
+// [Host.Remove]), and [raft.ErrStopped] or [raft.ErrFailed] if the Host has ended. A Host that is [HostStatus].Retired
+// starts only the groups that it has stored. A group with damaged data can be removed, and then started again.
 func (h *Host) Start(o Options) (*Node, error) {
 	if err := h.opts.validateMember(o); err != nil {
 		return nil, err
@@ -67,20 +66,19 @@ func (h *Host) Groups() iter.Seq[*Node] {
 // call [Host.Start] for each of them.
 func (h *Host) Stored() iter.Seq[raft.GroupID] { return h.runtime.Stored() }
 
-// Remove stops this process's member of a group as [Node.Stop] does, and deletes its log and its
-// snapshots. The member need not run, and a group that is not here is no error. Data that the state
-// machine keeps itself is yours to delete. The entries leave the files of the shared log within 15
-// minutes, plus the time to copy those of the other groups.
+// Remove stops this process's member of a group as [Node.Stop] does, and deletes its log and its snapshots. The member
+// need not run, and a group that is not here is no error. Data that the state machine keeps itself is yours to delete.
+// The entries leave the files of the shared log within 15 minutes, plus the time to copy the other groups' entries.
 //
-// Remove does not change who the members are. To move a replica, first take it out of the group
-// with [Node.ChangePeers]. To delete a group, use [Node.DeleteGroup]: Remove does so only if it is
-// called in all its processes, while nothing copies the group back.
+// Remove does not change who the members are. To move a replica, first take it out of the group with
+// [Node.ChangePeers]. To delete a group, use [Node.DeleteGroup]: Remove deletes a group only if it is called in all of
+// the group's processes, and nothing restores a replica in the meantime.
 //
 // The group may be started here again, and then has no data. If its member had learned that it was removed from the
 // group, the group still exists elsewhere, so [Host.Start] refuses to bootstrap it a second time.
 //
-// After a crash the group is either whole or gone. If ctx ends first, the removal continues in the
-// background, and until it is done the group is [ErrGroupInUse]. After any error, call it again.
+// After a crash the group is either whole or gone. If ctx ends first, the removal continues in the background, and
+// until it is done, Start and Remove fail with [ErrGroupInUse]. After any error, call Remove again.
 func (h *Host) Remove(ctx context.Context, g raft.GroupID) error {
 	if err := h.runtime.Remove(ctx, g); err != nil {
 		return fmt.Errorf("raft: remove group %s: %w", g, err)

@@ -20,8 +20,8 @@ type HostOptions struct {
 	ID raft.PeerID
 	// Cluster names the cluster. Members refuse to talk to members of another cluster.
 	Cluster string
-	// Dir is the directory for the log and the snapshots of all groups. It is created if it is
-	// missing. A directory of [Start] can't be used here, nor the other way round.
+	// Dir is the directory for the log and the snapshots of all groups. It is created if it is missing. A Host and the
+	// function [Start] can't use each other's directories.
 	Dir string
 	// Transport connects the processes. It serves one Host, and [Host.Stop] does not close it.
 	Transport transport.Transport

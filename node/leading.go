@@ -16,19 +16,18 @@ import (
 // leaders. A transfer of leadership, and [Node.Stop], let f return first, for up to half an
 // election timeout.
 //
-// A context can't stop a function that does not look at it, nor undo a request that is on its way
-// to another system. If the process is paused or the machine is suspended, the context may end as
-// late as one [Options].HeartbeatInterval after they continue. If a request must not take effect
-// late, send the term with it, and have the other system refuse any term lower than the highest
-// that it has seen: terms only rise.
+// A context can't stop a function that ignores it, nor undo a request that is on its way to another system. If the
+// process is paused or the machine is suspended, the context may end as late as one [Options].HeartbeatInterval after
+// the process resumes. If a request must not take effect late, send the term with it, and have the other system refuse
+// any term lower than the highest that it has seen: terms only rise.
 //
 // The context may also end although this member still leads, for instance when a transfer fails, or when the wall clock
 // is changed.
 //
-// To do the work again whenever this member leads, let f return nil when its context ends, and call
-// WhileLeading in a loop until it returns an error: that of f, or that ctx has ended, or that this
-// member was stopped, has failed, or was removed ([raft.ErrStopped], [raft.ErrFailed],
-// [raft.ErrRemoved]). On a witness it fails at once, with [raft.ErrNotLeader].
+// To do the work again whenever this member leads, let f return nil when its context ends, and call WhileLeading in a
+// loop until it returns an error. That error comes from f or from ctx, or says that this member was stopped, has
+// failed, or was removed ([raft.ErrStopped], [raft.ErrFailed], [raft.ErrRemoved]). On a witness WhileLeading fails at
+// once, with [raft.ErrNotLeader].
 //
 // While the leader is in WhileLeading, the voters promise it a lease, as with [Options].LeaseReads.
 // So a crash of the leader costs the group up to one election timeout, instead of milliseconds.

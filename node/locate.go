@@ -8,6 +8,6 @@ import "github.com/jraft-go/jraft/raft"
 // a majority has changed its addresses.
 //
 // Locate does not wait. It returns the members that are already known to answer at an address that differs from the
-// configuration, with their new addresses. Store those soon, with [SetAddr]: until then a copy of such a member's data
-// directory can still vote from the old address.
+// configuration, with their new addresses. Store the new addresses soon, with [SetAddr]. Until then, a copy of such a
+// member's data directory can still vote from the old address.
 func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) { return n.replica.Locate(hints) }

@@ -42,7 +42,7 @@ type Metrics struct {
 	// for a member of a [Host], which counts the calls of all its members together.
 	Commands, Queries map[string]CallMetrics
 	// Undelivered counts the events that wait for a delivery of a typed.Feed, once for each delivery. Every member of a
-	// group has them, and a Host adds up those of its members.
+	// group reports this count, and a Host reports the sum over its members.
 	Undelivered uint64
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// checkAddr asks the transport whether it can dial an address. If the transport does not say, only
-// evident mistakes are refused.
+// checkAddr asks the transport whether it can dial an address. If the transport has no CheckAddr method, only obviously
+// invalid addresses are rejected.
 func (o *Options) checkAddr(addr string) error {
 	if t, ok := o.Transport.(interface{ CheckAddr(string) error }); ok {
 		return t.CheckAddr(addr)

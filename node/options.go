@@ -62,23 +62,23 @@ type Options struct {
 	// adds it, must give it the priority [raft.Witness]. StateMachine, Version and VerifyInterval are
 	// ignored, and calls that need the state fail with [raft.ErrNotLeader].
 	//
-	// While a full voter is down, the witness keeps the entries that it lacks. Once those exceed the
-	// witness's Snapshot.CatchUpBytes, by default 4 GiB, the group refuses commands with
-	// [raft.ErrDiskFull] until that voter has caught up or is replaced. See docs/NETWORKS.md.
+	// While a full voter is down, the witness keeps the entries that this voter lacks. Once those entries exceed the
+	// witness's Snapshot.CatchUpBytes, by default 4 GiB, the group refuses commands with [raft.ErrDiskFull] until that
+	// voter has caught up or is replaced. See docs/NETWORKS.md.
 	Witness bool
 	// Transport connects the members: tcptransport.Listen or grpctransport.Listen makes one for
 	// production, and transport.NewNetwork one for tests. Several groups may share it, and
 	// [Node.Stop] does not close it.
 	Transport transport.Transport
 
-	// Labels describe this member to the others: the address for its clients, or its zone. They are
-	// replicated shortly after each start, see [raft.Configuration.Description]. At most 8, with 512
-	// bytes in all; a name consists of letters, digits and "-_./".
+	// Labels describe this member to the others, for example its client address or its zone. They are replicated
+	// shortly after each start, see [raft.Configuration.Description]. There may be at most 8 labels, with 512 bytes in
+	// total. A label's name consists of letters, digits and "-_./".
 	Labels map[string]string
-	// Version is the version of StateMachine. Raise it when that learns a new command, and apply the
-	// command with [NeedsVersion]. Once all members run a version it becomes the group's, for good: a
-	// program with a lower one then fails with [raft.ErrVersion] when it starts or joins. To keep a
-	// way back, roll out the new program first and the new Version later.
+	// Version is the version of StateMachine. Raise it when you add a command to the state machine, and apply that
+	// command with [NeedsVersion]. Once all members run a version, it permanently becomes the group's version. A
+	// program with a lower version then fails with [raft.ErrVersion] when it starts or joins. To be able to roll back,
+	// deploy the new program first, and raise Version later.
 	Version uint32
 	// VerifyInterval is how often the states of the members are compared while this one leads, see
 	// [Node.Verify]. StateMachine must be a [fsm.Digester]. Default: only on request.
@@ -87,16 +87,16 @@ type Options struct {
 	// ElectionTimeout is how long a follower waits for a silent leader before it starts an election: a random time
 	// between one and two ElectionTimeouts (§5.2). Default 1s.
 	ElectionTimeout time.Duration
-	// HeartbeatInterval is the longest time between two messages from a leader to a follower. At most a third of
-	// ElectionTimeout, default a tenth.
+	// HeartbeatInterval is the longest time between two messages from a leader to a follower. It may be at most a third
+	// of ElectionTimeout. The default is a tenth.
 	HeartbeatInterval time.Duration
 	// SuspicionTimeout is how long a leader may be silent before a follower asks the other voters whether they have
 	// lost contact too. If a majority has, they replace the leader. The timeout grows automatically on slow links, and
-	// for some minutes after heartbeats were late. It must be at least three heartbeat intervals; the default is that
-	// or 300ms, whichever is longer. Set it to ElectionTimeout to tolerate all shorter pauses.
+	// for some minutes after heartbeats were late. It must be at least three heartbeat intervals; the default is three
+	// intervals or 300ms, whichever is longer. Set it to ElectionTimeout to tolerate all shorter pauses.
 	SuspicionTimeout time.Duration
 	// LeaseReads lets the leader serve reads with Mode([Lease]) without any message. While this member leads, the
-	// voters then promise to elect nobody else for one ElectionTimeout, whatever happens to it. So a crash of the
+	// voters then promise to elect nobody else for one ElectionTimeout, even if the leader crashes. So a crash of the
 	// leader costs up to that time, instead of milliseconds. A leadership transfer takes no longer than without leases.
 	// Set it on all members, because any of them may lead.
 	LeaseReads bool
@@ -107,9 +107,9 @@ type Options struct {
 	// MaxCommandBytes is the size of the largest command. Larger ones fail with [raft.ErrTooLarge].
 	// Use the same value on all members. Default 4 MiB.
 	MaxCommandBytes int
-	// MaxPendingBytes limits the commands that were accepted and not applied yet. Each counts with 33
-	// bytes more than its data. Beyond that, or beyond 32,768 commands, new ones fail with
-	// [raft.ErrBusy] at once. Default 16 MiB.
+	// MaxPendingBytes limits the commands that were accepted and not applied yet. Each command counts as its data plus
+	// 33 bytes of framing. Beyond this limit, or beyond 32,768 commands, new commands fail with [raft.ErrBusy] at once.
+	// Default 16 MiB.
 	MaxPendingBytes int64
 
 	// Replication limits what is in flight to one follower. MaxCommandBytes and
@@ -120,10 +120,10 @@ type Options struct {
 	// Store keeps the log. Only this member may use it. The caller closes it after [Node.Stop].
 	// Default: files in Dir.
 	Store logmanager.Store
-	// Snapshots keeps the snapshots, under the same conditions. Open it with the same Keep as in
-	// Snapshot below. Default: files in Dir.
+	// Snapshots stores the snapshots. Only this member may use it, and the caller closes it after [Node.Stop]. Open it
+	// with the same Keep as Snapshot.Keep. Default: files in Dir.
 	Snapshots snapshot.Store
-	// Snapshot says when snapshots are taken, and how much is kept.
+	// Snapshot says when snapshots are taken, and how many snapshots and log entries are kept.
 	Snapshot SnapshotPolicy
 	// Authorize decides on administrative requests of other members; an error refuses the request. It
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
@@ -133,9 +133,9 @@ type Options struct {
 	// voter confirms that peer. By default it accepts such a peer once the known voters have failed to answer for four
 	// election timeouts.
 	//
-	// Set it if a machine outside the group could hold a certificate of the cluster, and lie. The
-	// price is that a majority may stay without a leader: if one of them has missed a change of the
-	// voters, it has to be restarted with the present voters in Peers. See docs/SECURITY.md.
+	// Set it if a machine outside the group could hold a certificate of the cluster, and lie. The price is that a
+	// majority may stay without a leader: a voter that has missed a change of the voters has to be restarted with the
+	// current voters in Peers. See docs/SECURITY.md.
 	StrictMembership bool
 	// Logger receives events such as a change of role at level Info, degraded service at level Warn,
 	// and whatever needs an operator at level Error. Default: warnings and errors go to
@@ -296,8 +296,8 @@ func (o *Options) validateReplication(bad func(string, any, string)) {
 	}
 }
 
-// validateMessages checks that the transport can carry the largest message. It would drop a larger
-// one each time, and an entry that can't be sent stops the whole group.
+// validateMessages checks that the transport can carry the largest message. The transport would drop an oversized
+// message on every attempt, and an entry that can't be sent stops the whole group.
 func (o *Options) validateMessages(bad func(string, any, string)) {
 	if o.Transport == nil {
 		return
@@ -316,8 +316,8 @@ func (o *Options) validateMessages(bad func(string, any, string)) {
 	}
 }
 
-// messageHeadBytes is the size of a message with entries, without the entries and with the longest
-// possible peer ids. Messages with forwarded commands need less.
+// messageHeadBytes returns the size of an AppendEntries message without its entries, assuming the longest possible peer
+// ids. A message with forwarded commands has a smaller overhead.
 func (o *Options) messageHeadBytes() int {
 	return 2*raft.MaxIDBytes + transport.EncodedBytes(&raft.Message{
 		Cluster: o.Cluster, Group: o.Group, Body: &message.AppendEntries{Origin: 1},

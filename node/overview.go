@@ -34,7 +34,7 @@ type HostStatus struct {
 	PendingReads int
 	// Lag is for how long the oldest unfinished work of the Host has waited for the CPU or the disk.
 	Lag time.Duration
-	// LogBytes is the size of the shared log, and LiveLogBytes that of the entries that groups need.
+	// LogBytes is the size of the shared log. LiveLogBytes is the size of the entries in it that groups still need.
 	LogBytes, LiveLogBytes int64
 
 	// Fault is why the whole Host has failed. It is nil while it runs, and after Stop.
@@ -51,8 +51,8 @@ func (s HostStatus) String() string {
 	return text
 }
 
-// Status counts the groups. It wakes none, sends no message, and does not wait. Its time grows with
-// the number of groups: call it for each scrape, not for each request.
+// Status counts the groups. It wakes no group, sends no message, and does not wait. Its cost grows with the number of
+// groups: call it for each scrape, not for each request.
 func (h *Host) Status() HostStatus {
 	usage := h.runtime.Log().Usage()
 	out := HostStatus{

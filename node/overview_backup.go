@@ -15,10 +15,9 @@ import (
 // has everything that its group acknowledged before the call, so each group needs a leader. The backups are taken one
 // after the other, so the archive is not consistent across groups.
 //
-// Members that were removed from their group are left out, and so are deleted groups. If another
-// stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]; if
-// the state of a member has diverged, [raft.ErrDiverged]. After an error, what was written to w is
-// useless.
+// Members that were removed from their group are left out, and so are deleted groups. If any other stored group does
+// not run, or is deleted during the call, the error wraps [raft.ErrStopped]. If the state of a member has diverged, the
+// error wraps [raft.ErrDiverged]. After an error, what was written to w is useless.
 func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return hostError("backup", raft.NotAppended, errNilWriter)
@@ -58,8 +57,8 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 // The archive may be compressed with gzip or bzip2, and may have been unpacked and packed again.
 // Backups that come before its groups.json are kept in a temporary file meanwhile.
 //
-// Groups are verified and restored one by one. After an error some may have the state of the
-// backup, see [raft.OutcomeOf]: keep the writers stopped, and call Restore again.
+// Groups are verified and restored one by one. After an error, some groups may already have the state of the backup,
+// see [raft.OutcomeOf]: keep the writers stopped, and call Restore again.
 func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 	if r == nil {
 		return hostError("restore", raft.NotAppended, errNilReader)

@@ -36,7 +36,7 @@ func (h Health) State() GroupState {
 // HostHealth sums up the [Health] of all members of a [Host]: of the groups that it leads, and of its own replicas in
 // the other groups. Its size does not grow with the number of groups.
 //
-// Any one process may be stopped if the HostHealth of all processes is OK, and no Spare is 0.
+// Any one process may be stopped if the HostHealth of all processes is OK, and none of them has a Spare of 0.
 type HostHealth struct {
 	// CanCommit is set if no group is unavailable or unstarted here, and all groups that this Host leads can commit.
 	CanCommit bool
@@ -122,8 +122,8 @@ var staleKinds = []string{
 	health.Diverged,
 }
 
-// isFresh reports whether the member keeps up with its group, or did until an election a moment
-// ago. A read would be proof, but would wake the group.
+// isFresh reports whether the member keeps up with its group, or has lost its leader only a moment ago. A linearizable
+// read would be more reliable, but would wake a quiescent group.
 func (n *Node) isFresh(v *Health) bool {
 	s, id := n.replica.Status(), n.opts.ID
 	stale := func(f Finding) bool { return f.Member == id && slices.Contains(staleKinds, f.Kind) }

@@ -17,12 +17,12 @@ type ReadMode uint8
 
 const (
 	// ReadIndex is linearizable: the read sees every command that completed before it, on any member. It costs a round
-	// of heartbeats, which concurrent reads share (thesis §6.4). A follower asks the leader, which needs no such round
-	// if the two form a majority, as among three voters.
+	// of heartbeats, which concurrent reads share (thesis §6.4). A follower asks the leader for the read index. The
+	// leader skips the heartbeats if it and that follower form a majority, as they do among three voters.
 	ReadIndex ReadMode = iota
-	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads, while
-	// the clocks are right within [Options].ClockDrift. On another member it costs one round trip to
-	// the leader, in a group of any size. While the leader has no lease it is a ReadIndex.
+	// Lease is linearizable as well, provided that the clocks drift by no more than [Options].ClockDrift. It costs no
+	// message on a leader with [Options].LeaseReads. On another member it costs one round trip to the leader, in a
+	// group of any size. While the leader has no lease, the read falls back to ReadIndex.
 	Lease
 	// Stale reads what this member has applied, without any message. It may be arbitrarily old; see
 	// [MaxStale] for a bound.
@@ -40,15 +40,15 @@ type ReadOption struct {
 // Mode sets the mode of a read. The default is [ReadIndex].
 func Mode(m ReadMode) ReadOption { return ReadOption{mode: m, modeSet: true} }
 
-// AtLeast makes the read wait until this member has applied index i. With the [Result].Index of an
-// earlier write, a [Stale] read sees that write, and asks nobody. So a service can return the index
-// of each write to its client, which sends it along with the next read to any member.
+// AtLeast makes the read wait until this member has applied index i. With the [Result].Index of an earlier write, a
+// [Stale] read sees that write, without contacting another member. So a service can return the index of each write to
+// its client, which sends it along with the next read to any member.
 func AtLeast(i raft.Index) ReadOption { return ReadOption{atLeast: i} }
 
 // MaxStale allows the read to miss writes that were acknowledged within the last d. The read then costs no message on
 // any member, provided that the member hears from a leader and d is at least three times [Options].HeartbeatInterval.
-// Otherwise the member asks the leader. That happens often in a [Host], whose groups send few heartbeats. It does not
-// matter whether the members' clocks agree.
+// Otherwise the member asks the leader. That happens often in a [Host], whose groups send few heartbeats. The members'
+// clocks need not be synchronized.
 func MaxStale(d time.Duration) ReadOption { return ReadOption{maxStale: d} }
 
 // readOptions collects and validates the options of a read. A later Mode or MaxStale replaces an earlier one.
@@ -70,11 +70,10 @@ func readOptions(opts []ReadOption) (o replica.ReadOptions, err error) {
 	return o, bridge.Final(err)
 }
 
-// Read returns when the local state machine may be read, with an index that it has applied. Then
-// read the state machine directly, or use [Query] for both steps. Read may be called on any member.
-// While there is no leader it waits until ctx ends, unless the options allow reading without one.
-// On a member that was removed only [Stale] reads without [MaxStale] work; others fail at once with
-// [raft.ErrRemoved].
+// Read waits until the local state machine may be read, and returns an index that the state machine has applied. Then
+// read the state machine directly, or use [Query] for both steps. Read may be called on any member. While there is no
+// leader it waits until ctx ends, unless the options allow reading without one. On a member that was removed only
+// [Stale] reads without [MaxStale] work; others fail at once with [raft.ErrRemoved].
 func (n *Node) Read(ctx context.Context, opts ...ReadOption) (raft.Index, error) {
 	o, err := readOptions(opts)
 	if err != nil {

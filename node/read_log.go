@@ -8,13 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ReadLog returns the committed commands from an index on, in order, up to the last one that this
-// member has applied at the call. Call [Node.Read] first to include all that the group has
-// acknowledged. An error is the last element. The caller owns the entries' data.
+// ReadLog returns the committed commands from an index on, in order, up to the last one that this member has applied at
+// the call. Call [Node.Read] first to include all that the group has acknowledged. The sequence ends after an error.
+// The caller owns the entries' data.
 //
-// These are the commands that the state machine was given: a command of a session comes once,
-// however often it was retried, and the library's own entries leave gaps in the indexes. Only Time
-// may differ: it is what the leader wrote, so it can go back when the leader changes.
+// These are the commands that the state machine was given: a command of a session comes once, however often it was
+// retried, and the library's own entries leave gaps in the indexes. Only Time may differ from what the state machine
+// saw. It is the timestamp that the leader wrote, so it can decrease when the leader changes.
 //
 // The error wraps [raft.ErrCompacted] where commands no longer tell how the state changed:
 //
@@ -23,15 +23,15 @@ import (
 //   - The next entry belongs to a session or a restore, and this member can't tell whether it took
 //     effect: it has started from a later snapshot, or seen more than 65,536 retries since.
 //
-// Then copy the state together with its index, and continue after that. The state machine has the
-// index from its last Apply, or from the Meta of its last Restore.
+// After such an error, copy the state together with its index, and continue reading after that index. The state machine
+// has the index from its last Apply, or from the Meta of its last Restore.
 func (n *Node) ReadLog(ctx context.Context, from raft.Index) iter.Seq2[raft.Entry, error] {
 	return n.replica.Commands(ctx, from, n.replica.Status().Applied)
 }
 
-// FollowLog is [Node.ReadLog], but then waits for more commands, until ctx or the member ends. A
-// command comes some milliseconds after this member has applied it and written it to its disk.
-// Indexes are the same on all members, so a reader may continue on another one.
+// FollowLog is [Node.ReadLog], but then waits for more commands, until ctx or the member ends. A command comes some
+// milliseconds after this member has applied it and written it to its disk. Indexes are the same on all members, so a
+// reader may continue on another member.
 func (n *Node) FollowLog(ctx context.Context, from raft.Index) iter.Seq2[raft.Entry, error] {
 	return n.replica.Commands(ctx, from, math.MaxUint64)
 }

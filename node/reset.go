@@ -18,8 +18,8 @@ type resetOptions struct{ dryRun, force bool }
 // DryRun checks whether the reset would be refused, and changes nothing.
 func DryRun() ResetOption { return func(o *resetOptions) { o.dryRun = true } }
 
-// Force skips the wait for a leader. A member that does know a leader refuses nevertheless: stop
-// that leader first.
+// Force skips the two election timeouts for which ResetPeers waits to see whether there is a leader. A member that
+// knows a leader still refuses the reset, so stop that leader first.
 func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 
 // ResetPeers makes voters the only members of the group, without asking any other member. It is
@@ -27,17 +27,16 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
 //
-// Call it on one surviving member only: the one with the longest log. Voters must contain that
-// member, with a priority that lets it lead. The next election waits for all of them, for up to
-// four election timeouts if one is silent, so name only members that are running and add the others
-// later. If they include a majority of the old voters, one with a longer log may be elected
-// instead, which undoes the reset. A witness can be neither this member nor one of the voters. Read
-// docs/RUNBOOK.md first.
+// Call it on one surviving member only: the one with the longest log. The argument voters must contain that member,
+// with a priority that lets it lead. The next election waits for all new voters, for up to four election timeouts if
+// one is silent, so name only members that are running and add the others later. If the new voters include a majority
+// of the old voters, a voter with a longer log may be elected instead, which undoes the reset. A witness can be neither
+// this member nor one of the voters. Read docs/RUNBOOK.md first.
 //
-// ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then
-// knows a leader, the error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters
-// are [raft.ErrBadConfiguration]. When it returns nil, the new configuration is on this member's
-// disk, and the file audit.log in Options.Dir describes the old one.
+// ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
+// error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. When
+// ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
+// describes the old one.
 func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...ResetOption) error {
 	o, err := collect(opts)
 	if err != nil {
@@ -62,7 +61,7 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	return n.replica.ResetPeers(ctx, next, o.dryRun)
 }
 
-// checkNoWitness refuses a reset on a witness, or with one among the voters.
+// checkNoWitness returns an error if this member or one of the new voters of a forced recovery is a witness.
 func (n *Node) checkNoWitness(voters []raft.Peer) error {
 	if n.opts.Witness {
 		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member",
@@ -78,9 +77,8 @@ func (n *Node) checkNoWitness(voters []raft.Peer) error {
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;
 // [Force] has no effect.
 //
-// The error wraps [raft.ErrBadConfiguration] if voters are unusable, [raft.ErrCorrupt] if the log
-// is damaged, or [fs.ErrNotExist] if dir holds no log. If another process uses dir, the error names
-// it.
+// The error wraps [raft.ErrBadConfiguration] if voters are unusable, [raft.ErrCorrupt] if the log is damaged, or
+// [fs.ErrNotExist] if dir holds no log. If another process uses dir, the error names that process.
 func Recover(dir string, voters []raft.Peer, opts ...ResetOption) (raft.Configuration, error) {
 	o, err := collect(opts)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Session applies commands exactly once, also if the leader, this member or the network fails while
-// one is on its way (thesis §6.3). Its methods may be called concurrently.
+// Session applies commands exactly once, even if the leader, this member or the network fails while a command is in
+// flight (thesis §6.3). Its methods may be called concurrently.
 //
 // The group remembers its last 65,536 sessions, and for each the results of commands that may be
 // repeated. The session that was used least recently expires first. Sessions survive restarts and
@@ -37,13 +37,13 @@ type Session struct {
 // command gets a result equal to that of the first, or an error with the outcome [raft.Committed]
 // if the result is lost.
 //
-// A result survives restarts if it is nil, a number, a string, a []byte, or of a type that is
-// registered with encoding/gob and comes back from it unchanged. Of any other error the text
-// remains. All other results are shared with the first caller, who should only read them: they are
-// lost when they change, or when the member restarts.
+// A result survives restarts if it is nil, a number, a string, a []byte, or of a type that is registered with
+// encoding/gob and comes back from it unchanged. For an error of any other type, only the text survives. All other
+// results are kept in memory, and shared with the first caller, who must not modify them. Such a result is lost when it
+// changes, or when the member restarts.
 //
-// [raft.ErrSessionExpired] means that the client needs another session; what it has sent without
-// getting an answer may have been applied. Call [Node.EndSession] when a client is done.
+// [raft.ErrSessionExpired] means that the client needs another session. Its unanswered commands may have been applied.
+// Call [Node.EndSession] when a client is done.
 func Once(id raft.SessionID, number uint64) ApplyOption {
 	return func(a *applyOptions) {
 		a.Session = &message.Session{Op: message.SessionCommand, ID: id, Number: number,
@@ -77,16 +77,16 @@ func (n *Node) NewSession(ctx context.Context) (*Session, error) {
 	return &Session{node: n, id: begin.ID}, nil
 }
 
-// ID returns the id for [Once]. Either use that or call [Session.Apply], not both: they would use
-// the same numbers.
+// ID returns the id for [Once]. Use either Once or [Session.Apply] with a session, not both, because they would assign
+// the same command numbers.
 func (s *Session) ID() raft.SessionID { return s.id }
 
 // Apply does what [Node.Apply] does, and retries until the outcome is known or ctx ends. The
 // command is applied once at most, and never after Apply has returned an error with the outcome
 // [raft.NotAppended].
 //
-// Each call is a new command, so don't call Apply again for one whose outcome is unknown because
-// ctx has ended. If a client may come back for the answer later, use [Once].
+// Each call is a new command, so don't call Apply again for a command whose outcome is unknown because ctx has ended.
+// If a client may come back for the answer later, use [Once].
 //
 // After [raft.ErrSessionExpired] begin another session.
 func (s *Session) Apply(ctx context.Context, cmd []byte) (Result, error) {

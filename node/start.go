@@ -12,10 +12,9 @@ import (
 // group: see Options.Peers and Options.Bootstrap. Start restores the state machine from
 // the newest snapshot, but does not wait for a leader, see [Node.WaitLeader].
 //
-// The error is that of [Options.Validate], or wraps [raft.ErrWrongCluster] if Dir belongs to
-// another cluster, group or peer, [raft.ErrCorrupt] or [raft.ErrLostLog] if data in Dir is damaged
-// or missing, or the error of the state machine's Restore. If another process uses Dir, the error
-// names it.
+// Invalid options cause the error of [Options.Validate]. The error wraps [raft.ErrWrongCluster] if Dir belongs to
+// another cluster, group or peer. It wraps [raft.ErrCorrupt] or [raft.ErrLostLog] if data in Dir is damaged or missing.
+// It also wraps any error of the state machine's Restore. If another process uses Dir, the error names that process.
 func Start(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err

@@ -54,14 +54,14 @@ type Status struct {
 	Durable raft.Index // the newest entry that is on this member's disk
 	Commit  raft.Index // the newest entry known to be committed
 	Applied raft.Index // the newest entry that the state machine has applied
-	// LastTerm is the term of the newest entry, also if a snapshot has replaced that.
+	// LastTerm is the term of the newest entry, even if a snapshot has replaced that entry.
 	LastTerm raft.Term
 
 	// Configuration is the newest configuration in this member's log, committed or not (§6).
 	Configuration raft.Configuration
-	// Peers describes the other members. Only a leader knows; elsewhere it is empty.
+	// Peers describes the other members. It is empty unless this member is the leader.
 	Peers []PeerStatus
-	// PendingChange is the membership change in progress, nil if there is none. Only a leader knows.
+	// PendingChange is the membership change in progress, or nil if there is none. It is set only on the leader.
 	PendingChange *PendingChange
 	// TransferTarget is the voter that this leader is handing leadership to. It is empty if there is
 	// no transfer, or while the leader is still choosing the voter.
@@ -90,8 +90,8 @@ type Status struct {
 	// kind.
 	RefusedRequests uint64
 
-	// Blocked is why this leader can't commit or apply anything although a quorum follows it, nil if
-	// it can. It steps down as soon as another voter could win an election. Reads still work.
+	// Blocked is why this leader can't commit or apply anything although a quorum follows it. It is nil normally. A
+	// blocked leader steps down as soon as another voter could win an election. Reads still work.
 	Blocked error
 	// DiskFull is set if this member's disk has no space for new commands, which fail with [raft.ErrDiskFull]. A leader
 	// transfers leadership to a member with free space. Votes and reads still work. Commands are accepted again once
@@ -117,14 +117,13 @@ type Status struct {
 	// ignore each other, and keep their data. Start the wrong side with empty directories.
 	MismatchedPeers []raft.PeerID
 
-	// WitnessBytes is how much of the log the witness keeps because a full voter lacks it. At
-	// WitnessLimit the group refuses commands; see [Options].Witness. Only a witness and the leader
-	// know them: elsewhere both are 0.
+	// WitnessBytes is how much of the log the witness keeps because a full voter lacks it. At WitnessLimit the group
+	// refuses commands; see [Options].Witness. Both fields are 0 except on the witness and on the leader.
 	WitnessBytes, WitnessLimit int64
 
-	// CertificateExpires is set if the certificate with which the transport identifies this member
-	// expires soon: three quarters of its time have passed. Renew it, because peers refuse an expired
-	// one. It is zero if there is time, or the transport does not know.
+	// CertificateExpires is set if the certificate with which the transport identifies this member expires soon: three
+	// quarters of its lifetime have passed. Renew it, because peers refuse an expired one. The field is zero before
+	// that point, or if the transport does not report the expiry.
 	CertificateExpires time.Time
 
 	// Fault is why the member failed. It is nil while the member runs, and after Stop.

@@ -19,18 +19,18 @@ type Tuning struct {
 	Snapshot          SnapshotPolicy // Keep can't change: the store was opened with it
 }
 
-// Tuning returns what was last given to [Node.Tune], or to [Start]. Zeros stay zeros, so the
-// defaults follow if you change only ElectionTimeout.
+// Tuning returns the values that were last passed to [Node.Tune], or to [Start]. Fields that were zero are returned as
+// zero. So if you change only ElectionTimeout, the defaults that depend on it change too.
 func (n *Node) Tuning() Tuning { return Tuning(n.replica.Tuned().Given) }
 
 // Tune replaces this member's timeouts and snapshot policy until it stops. They are in effect when Tune returns; it
 // waits neither for a disk nor for a peer. After an error nothing has changed. To change one field, start from
 // [Node.Tuning]. In a [Host] the timeouts can't change.
 //
-// Members may have different timeouts, but a follower's must be long enough for its leader's heartbeat interval. So
-// raise them on the leader last, and lower them on the leader first. Leases stay safe in any order, because a lease
-// promise keeps the duration with which it was made. A leader that lowers ElectionTimeout to about its former
-// HeartbeatInterval may lose its lease for a round trip.
+// Members may have different timeouts, but a follower's timeouts must be long enough for its leader's heartbeat
+// interval. So raise the timeouts on the leader last, and lower them on the leader first. Leases stay safe in any
+// order, because a lease promise keeps the duration with which it was made. A leader that lowers ElectionTimeout to
+// about its former HeartbeatInterval may lose its lease for a round trip.
 func (n *Node) Tune(t Tuning) error {
 	var err error
 	if n.host != nil {

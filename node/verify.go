@@ -16,9 +16,9 @@ import (
 // Commands wait on all members at once while Digest captures a point-in-time view of the state, as they do for a
 // snapshot. A typed state is copied for that, except for its fields of the type typed.Map.
 //
-// States that differ are a result, not an error: look at Diverged and Disputed. The error wraps
-// [errors.ErrUnsupported] if the state machine is no [fsm.Digester]. It is also an error if too few
-// members gave a digest to say anything. If ctx ends, the comparison goes on.
+// Verify returns no error if the states differ: look at Diverged and Disputed in the result. The error wraps
+// [errors.ErrUnsupported] if the state machine does not implement [fsm.Digester]. Verify also fails if too few members
+// reported a digest to reach a conclusion. If ctx ends, the comparison goes on.
 func (n *Node) Verify(ctx context.Context) (raft.Verification, error) {
 	fail := func(err error) (raft.Verification, error) {
 		return raft.Verification{}, n.wrap("verify", raft.NotAppended, err)
