@@ -19,7 +19,7 @@ func (r *Raft) Apply(cmd []byte, timeout time.Duration) ApplyFuture {
 	return r.submit(&Log{Data: cmd}, timeout)
 }
 
-// ApplyLog is [Raft.Apply] for the Data and Extensions of log.
+// ApplyLog is like [Raft.Apply], but takes the command from log.Data and log.Extensions.
 func (r *Raft) ApplyLog(log Log, timeout time.Duration) ApplyFuture {
 	return r.submit(&Log{Data: log.Data, Extensions: log.Extensions}, timeout)
 }
@@ -88,8 +88,8 @@ func (r *Raft) leading() (node.Status, error) {
 	return s, ErrNotLeader
 }
 
-// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends.
-// Without it, calls of the node would wait indefinitely for the next leader.
+// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends. Without
+// this limit, calls of the node would wait indefinitely for the next leader.
 func (r *Raft) leadershipContext(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.life)
 	go func() {

@@ -21,9 +21,9 @@ import (
 const maxIndexGap = 10_000_000
 
 // Restore replaces the state of the group with a snapshot. Only the leader accepts it. To give later entries higher
-// indexes than meta.Index, it fills the log with barriers up to that index, and fails if that takes more than ten
-// million. The timeout bounds only the wait to begin. Restore is aborted if the member loses leadership; after
-// [ErrLeadershipLost] the state may have been replaced.
+// indexes than meta.Index, Restore fills the log with barrier entries up to that index. It fails if more than ten
+// million barriers are needed. The timeout bounds only the wait before the restore begins. Restore is aborted if the
+// member loses leadership; after [ErrLeadershipLost] the state may have been replaced.
 //
 // The state machine of this member first does a trial restore. The snapshot is then replicated through the log; see
 // node.Node.Restore. hashicorp/raft can't apply those entries, so a member can't switch back to it until they are
@@ -73,8 +73,8 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	return r.theirError(err)
 }
 
-// awaitFollowers waits until a majority of the voters has applied the entry at index, as is the case when Restore of
-// hashicorp/raft returns. It waits for the other members too, but only for HeartbeatTimeout.
+// awaitFollowers waits until a majority of the voters has applied the entry at index. Restore of hashicorp/raft gives
+// the same guarantee. awaitFollowers waits for the other members too, but only for HeartbeatTimeout.
 func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 	for limit := time.Now().Add(r.config.Load().HeartbeatTimeout); ctx.Err() == nil; pause(ctx) {
 		s, voters, all := r.Node().Status(), 1, true
@@ -104,9 +104,9 @@ func (r *Raft) fillLog(index uint64) (err error) {
 	return err
 }
 
-// RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum. It calls the
-// function of the same name in hashicorp/raft. Since that would skip the entries of [Raft.Restore], it rejects a log
-// with such entries that no snapshot covers.
+// RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum. It calls the function
+// of the same name in hashicorp/raft. That function would skip the entries that [Raft.Restore] appends, so
+// RecoverCluster fails if the log has such entries and no snapshot covers them.
 func RecoverCluster(conf *Config, fsm FSM, logs LogStore, stable StableStore, snaps SnapshotStore,
 	trans Transport, configuration Configuration,
 ) error {
@@ -187,9 +187,10 @@ func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
 	return dir.Export(w, meta.Last)
 }
 
-// rewind handles a live store (see snapshotStore) whose state is at an index between the entries of a restore. A
-// member that started at that index would miss the earlier entries, and so the whole restore. rewind makes it start
-// at the snapshot that Stage recorded instead. The state machine skips the entries that it already has.
+// rewind handles a live store (see snapshotStore) whose state is at an index between the entries of a restore. A member
+// that started at that index would miss the earlier entries, and so the whole restore. So rewind makes the member start
+// at the last snapshot before the restore, which Stage has recorded. The state machine skips the entries that it
+// already has.
 func (s *snapshotStore) rewind(logs *logStore) error {
 	raw, err := optional(s.stable.Get([]byte(keyRestore)))
 	var n snapshotNote
@@ -197,7 +198,7 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 		return err
 	}
 	if first, _, err := logs.bounds(); err != nil || first > uint64(n.Index)+1 {
-		return err // the log has been compacted since, so the restore is over
+		return err // the log has been compacted since the restore began, so the restore is over
 	}
 	parts := false
 	for i := n.Index + 1; i <= s.newest.Last.Index; i++ {

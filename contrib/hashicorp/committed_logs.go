@@ -71,7 +71,8 @@ func (r *Raft) trackCommits() error {
 		if n := r.Node(); n != nil {
 			s := n.Status()
 			commit = max(commit, min(uint64(s.Applied), r.LastIndex()))
-			if uint64(s.LastTerm) == last.Term { // in another term, the member may already have replaced these entries
+			// If the terms differ, the member may already have replaced the entries that are being stored.
+			if uint64(s.LastTerm) == last.Term {
 				commit = max(commit, uint64(s.Commit))
 			}
 		}

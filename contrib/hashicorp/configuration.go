@@ -48,9 +48,9 @@ func serverAddress(addr string) ServerAddress {
 	return ServerAddress(addr)
 }
 
-// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Each member converts independently, and
-// must get the same result however much of the log it has. So the life ID and the incarnations are constants, and the
-// origin stays unknown: a member that switches libraries continues an existing group, and never bootstraps one.
+// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Each member converts independently, and must
+// get the same result regardless of how much of the log it has. So the life ID and the incarnations are constants, and
+// the origin stays unknown: a member that switches libraries continues an existing group, and never bootstraps one.
 func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error) {
 	ours := jraft.Configuration{Index: jraft.Index(index), Life: portableLife}
 	for _, s := range c.Servers {

@@ -34,11 +34,13 @@ type logStore struct {
 	lastRestore atomic.Uint64 // the index of the newest entry of type logRestore
 
 	// Only Load and Write use the following fields.
-	preloaded      *logmanager.Stored
-	hard           jraft.HardState
-	configurations []jraft.Configuration // all that a truncation could bring back into effect, oldest first; never empty
-	obsolete       bool                  // the LogStore has only stale entries, which the next write deletes
-	restoring      bool                  // the last warning said that the log has entries of a restore
+	preloaded *logmanager.Stored
+	hard      jraft.HardState
+	// configurations lists every configuration that a truncation could bring back into effect, oldest first. It is
+	// never empty.
+	configurations []jraft.Configuration
+	obsolete       bool // the LogStore has only stale entries, which the next write deletes
+	restoring      bool // the last warning said that the log has entries of a restore
 	failure        error
 }
 
@@ -84,7 +86,7 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	if stored, err = s.scan(snapshot.Last); err != nil {
 		return stored, err
 	}
-	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // the stores were seeded with only a snapshot
+	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // the stores were initialized with a snapshot, but no term
 		stored.HardState.Term, stored.HardState.Vote = stored.Last.Term, ""
 	}
 	s.base.Store(uint64(stored.Base.Index))
@@ -134,10 +136,10 @@ func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 	return found, nil
 }
 
-// scanTrailing extends the log backward to entries that the snapshot covers. These entries only spare followers a
-// snapshot installation, so the scan stops at the first one that is unreadable or from another term. Entries of the
-// snapshot's own term are certainly part of its history (§5.3, Log Matching). Older entries may never have been
-// committed, if hashicorp/raft installed an earlier snapshot over them.
+// scanTrailing extends the log backward to entries that the snapshot covers. These entries are optional: they only let
+// a follower catch up without a snapshot. So the scan stops at the first entry that is unreadable or from another term.
+// Entries of the snapshot's own term are certainly part of its history (§5.3, Log Matching). Older entries may never
+// have been committed, if hashicorp/raft installed an earlier snapshot over them.
 func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	e, err := s.entry(found.Base.Index)
 	if err != nil || e.ID() != found.Base {
@@ -236,8 +238,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 	return s.failure
 }
 
-// warnOfRestoreEntries logs when entries of a restore enter the log, which prevents switching back to hashicorp/raft,
-// and when they have been compacted.
+// warnOfRestoreEntries logs a warning when entries of a restore enter the log, because they prevent switching back to
+// hashicorp/raft. It logs again once those entries have been compacted.
 func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
 	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
@@ -323,9 +325,9 @@ func (s *logStore) store(logs []*Log) error {
 	return nil
 }
 
-// explainSealed adds the remedy to a raft-wal error that persists across restarts. That store
-// refuses all appends after a crash between sealing a segment and recording the next one. Only
-// deleting its last entry would help, and this member may have acknowledged that.
+// explainSealed adds the remedy to a raft-wal error that persists across restarts. raft-wal refuses all appends after a
+// crash between sealing a segment and recording the next one. The only repair would be to delete the last entry, but
+// this member may have acknowledged that entry.
 func explainSealed(err error) error {
 	if err.Error() != "segment is sealed" { // compare the text, to avoid importing raft-wal
 		return err

@@ -20,7 +20,7 @@ import (
 //
 //   - An entry is in the LogStore before it is applied.
 //   - A snapshot is restored before the member relies on it. So the state can be ahead of the
-//     member, and what the member then applies is skipped.
+//     member, and entries that the state already includes are skipped.
 //   - A server that was removed applies nothing more, although the leader still sends it entries
 //     for a moment.
 type machine struct {
@@ -34,7 +34,7 @@ type machine struct {
 
 	changed atomic.Bool   // the state has changed since the start
 	parked  atomic.Bool   // applying is paused until this removed server is added again
-	ahead   atomic.Uint64 // the last index that entered the state by a restore or replay, bypassing the member
+	ahead   atomic.Uint64 // the last index that the FSM got from a restore or replay, rather than from the member
 	current atomic.Uint64 // the last index that the FSM has been given, or is about to be given
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
 	led     atomic.Uint64 // the last term in which this member led
@@ -44,7 +44,7 @@ type machine struct {
 	failed  *storedSnapshot // a snapshot whose Restore failed, which leaves the state unknown; usually nil
 	trial   trial
 
-	// Only the member's applier uses these.
+	// Only the goroutine that applies entries uses the following fields.
 	restored bool // the next call of OnConfiguration is for a restored snapshot
 	members  jraft.Configuration
 	removed  bool // an applied configuration change has removed this server
@@ -60,8 +60,8 @@ const removedPause = 50 * time.Millisecond
 // awaitApplicable blocks until the committed entry id may be applied: it is in the LogStore, and this server is not
 // removed.
 func (m *machine) awaitApplicable(id jraft.LogID) {
-	// A removed server waits until it is added again. The exception is entries of a term that it led, because callers
-	// are waiting for their results.
+	// A removed server waits until it is added again. It still applies the entries of the last term in which it was the
+	// leader, because callers are waiting for their results.
 	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
 		m.parked.Store(true)
 		select {
@@ -139,7 +139,7 @@ func (m *machine) awaitConfiguration(c jraft.Configuration) *Log {
 	if !m.logs.stored.await(m.halt, func() bool {
 		var err error
 		if e, err = m.logs.entry(c.Index); err != nil || e.Kind != jraft.EntryConfiguration {
-			return m.has(c.Index) // a snapshot may have replaced the log
+			return m.has(c.Index) // an installed snapshot may have replaced the entry
 		}
 		stored, _ := jraft.DecodeConfiguration(e.Index, e.Data)
 		return sameServers(stored, c) || m.has(c.Index)
@@ -169,8 +169,8 @@ type saver struct {
 	begun time.Time
 }
 
-// Save passes the unwrapped sink of the program's store to Persist, which may depend on its concrete type. It closes
-// the sink before the FSMSnapshot is released.
+// Save passes the unwrapped sink of the program's store to Persist, because Persist may depend on the sink's concrete
+// type. Save closes the sink before the FSMSnapshot is released.
 func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
 	defer metrics.since(s.begun, "snapshot", "takeSnapshot")
 	w, begun := to.(*snapshotWriter), time.Now()

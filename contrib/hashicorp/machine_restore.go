@@ -88,7 +88,7 @@ func (m *machine) lockRestored() {
 func (m *machine) tryLockRestored() (sound bool) {
 	m.mu.Lock()
 	defer func() {
-		if !sound { // also unlocks after a panic
+		if !sound { // the lock is also released after a panic
 			m.mu.Unlock()
 		}
 	}()
@@ -125,7 +125,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	case isOwn:
 		return m.endTrial(own)
 	case meta.Last.Index < m.snapshots.lastTaken():
-		// This is a trial restore, which begins by taking a snapshot that is one entry later than the backup.
+		// A trial restore begins by taking a snapshot that is one entry later than the backup, so this is a trial.
 		return m.beginTrial(meta, r)
 	}
 	w, err := m.snapshots.fill(meta, r)
@@ -159,9 +159,9 @@ func (t *trial) Read(p []byte) (int, error) {
 	return t.backup.Read(p)
 }
 
-// beginTrial tests a backup, and returns an error if it is rejected. Normally the FSM restores it. If the FSM does
-// not accept a plain stream, or the store has no copy to which the state could return, the backup is only written to
-// the SnapshotStore as a test.
+// beginTrial tests a backup, and returns an error if the backup is rejected. Normally the test is that the FSM restores
+// the backup. That is impossible if the FSM does not accept a plain stream, or if the store keeps no copy of the
+// previous state. The test is then only to write the backup to the SnapshotStore.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 	m.trial = trial{backup: backup, stable: m.snapshots.stable}
 	live := m.snapshots.live.Load()

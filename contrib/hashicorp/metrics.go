@@ -45,7 +45,7 @@ func milliseconds(d time.Duration) float32 { return float32(d.Milliseconds()) }
 type roleMetrics struct {
 	state  RaftState
 	term   jraft.Term
-	leader bool // a leader was known
+	leader bool // a leader was known at the last event
 }
 
 func (m *roleMetrics) note(state RaftState, s *node.Status) {

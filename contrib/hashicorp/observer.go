@@ -143,8 +143,8 @@ func (v *view) has(id ServerID) bool {
 	return slices.ContainsFunc(v.peers, func(p Server) bool { return p.ID == id })
 }
 
-// since returns the observations that describe the change from old to v. Unresponsive peers are reported again each
-// time.
+// since returns the observations that describe the change from old to v. Every call reports all unresponsive peers,
+// even those that were already unresponsive in old.
 func (v *view) since(old view) (news []any) {
 	if v.state != old.state {
 		news = append(news, v.state)

@@ -166,9 +166,9 @@ func (r *Raft) connect() error {
 	return nil
 }
 
-// otherAddress returns this member with its transport's address, if the configuration has a different address for it.
-// In hashicorp/raft no server dials the leader, so the configured address may never have worked. The member tries
-// both addresses with peers that don't answer.
+// otherAddress returns a Peer with this member's id and its transport's address, if the configuration lists the member
+// under a different address. In hashicorp/raft no server dials the leader, so the configured address may never have
+// worked. The member tries both addresses with peers that don't answer.
 func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	self := jraft.Peer{ID: jraft.PeerID(r.config.Load().LocalID), Addr: r.transport.Addr()}
 	listed, ok := members.Peer(self.ID)

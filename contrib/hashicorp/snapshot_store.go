@@ -21,12 +21,12 @@ import (
 var errOnlyStream = fmt.Errorf("%w: snapshots of hashicorp/raft have neither files nor sessions",
 	errors.ErrUnsupported)
 
-// snapshotStore implements [snapshot.Store] on the program's [SnapshotStore]. It exposes only the newest snapshot.
-// The program's store decides how many snapshots it keeps, and verifies them.
+// snapshotStore implements [snapshot.Store] on the program's [SnapshotStore]. It exposes only the newest snapshot. The
+// program's store verifies the snapshots, and decides how many to keep.
 //
 // A SnapshotStore need not keep copies of the state. A "live" store belongs to a state machine that is durable by
-// itself: its List and Open return the current state, which is ahead of the newest snapshot. It sets a received
-// snapshot aside under the id of its sink, and makes it permanent only in FSM.Restore.
+// itself. Its List and Open return the current state, which is ahead of the newest snapshot. A live store keeps a
+// received snapshot temporarily, under the id of the snapshot's sink, until FSM.Restore makes that snapshot permanent.
 type snapshotStore struct {
 	store       SnapshotStore
 	stable      StableStore
@@ -40,7 +40,7 @@ type snapshotStore struct {
 	mu       sync.Mutex
 	newest   jraft.SnapshotMeta
 	newestID string
-	outdated bool        // take the next snapshot even if nothing has been applied since newest
+	outdated bool        // take the next snapshot even if nothing has been applied since the newest one
 	taken    jraft.Index // the last index of the latest snapshot that this member began to take
 	partial  jraft.LogID // a snapshot whose sink has not been closed, which some stores list anyway
 }
@@ -81,7 +81,9 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 	_ = json.Unmarshal(rawNotes, &notes) // there may be no notes
 	for _, n := range notes {
 		c, err := jraft.DecodeConfiguration(jraft.Index(index), n.Configuration)
-		recovered := index == 1 // RecoverCluster wrote this snapshot, which may have the same last entry as a note
+		// RecoverCluster writes a snapshot with configuration index 1. Ignore the notes for such a snapshot, because a
+		// note from before the recovery may have the same last entry.
+		recovered := index == 1
 		if err == nil && !recovered && n.Term == meta.Last.Term && n.Index == meta.Last.Index &&
 			sameServers(c, meta.Configuration) {
 			meta.Time, meta.Configuration = n.Time, c
@@ -90,8 +92,8 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 	return meta, nil
 }
 
-// load restores the newest usable snapshot. It falls back to an older snapshot only if the log, which ends at
-// lastIndex, reaches the newest one, because this member must not forget what it has acknowledged.
+// load restores the newest usable snapshot. lastIndex is the end of the log. load falls back to an older snapshot only
+// if the log reaches the newest snapshot's index, because this member must not forget entries that it has acknowledged.
 func (s *snapshotStore) load(lastIndex uint64, restore func(id string) error) error {
 	all, listErr := s.store.List()
 	notes, err := optional(s.stable.Get([]byte(keySnapshots)))
@@ -181,8 +183,8 @@ func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadClo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A later state may be at an index between the entries of a restore, and the receiver would then miss the earlier
-	// entries.
+	// If the store returned a later state than was requested, that state may be at an index between the entries of a
+	// restore. The receiver would then miss the restore's earlier entries.
 	amidRestore := m.Index > uint64(want.Last.Index) && s.lastRestore.Load() > uint64(want.Last.Index)
 	if m.Index < uint64(want.State) || lastOf(m) == s.partial || amidRestore {
 		_ = content.Close() // a read-only stream loses nothing if Close fails
@@ -243,7 +245,7 @@ func (s *snapshotStore) fill(meta jraft.SnapshotMeta, content io.Reader) (*snaps
 }
 
 func (s *snapshotStore) create(meta jraft.SnapshotMeta) (*snapshotWriter, error) {
-	// Store the note first, because an FSM may publish the snapshot by closing the sink itself.
+	// Store the snapshotNote first, because an FSM may publish the snapshot by closing the sink itself.
 	notes, err := json.Marshal([]snapshotNote{noteOf(s.current()), noteOf(meta)})
 	if err == nil {
 		err = s.stable.Set([]byte(keySnapshots), notes)

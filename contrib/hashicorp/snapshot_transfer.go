@@ -39,8 +39,8 @@ type chunkRequest struct {
 // that the source does not have the snapshot, or has dropped the transfer.
 //
 // If the store returned a later state than was requested, its [SnapshotMeta] precedes the data of the first chunk as
-// JSON, and Offset is the negated length of that JSON. Followers that don't know this form reject it. They could
-// never install a snapshot from such a store anyway.
+// JSON, and Offset is the negated length of that JSON. A follower of an earlier release rejects such a reply. Nothing
+// is lost, because that follower could never install a snapshot from such a store.
 type chunkHead struct {
 	Offset, Total int64
 	Time          uint64 // the time of the snapshot's last entry
@@ -131,7 +131,8 @@ func (s *snapshotStore) Serve(_ time.Duration, request, into []byte) ([]byte, er
 			"last", r.Last.String(), "error", err)
 		s.setOutdated(true)
 	}
-	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes { // a one-chunk snapshot needs no state: a retry reopens it
+	// Close a transfer that has failed, or that has only one chunk. A retry of that chunk reopens the snapshot.
+	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes {
 		s.transfers.close(r.Transfer)
 	}
 	return append(into[:0], reply...), nil
@@ -273,8 +274,9 @@ func (in *installation) switchToLaterState(description []byte) error {
 	return err
 }
 
-// Commit restores the FSM from the snapshot, and then publishes the snapshot. Before the restore, a live store (see
-// snapshotStore) would lose the snapshot in a crash, so the member must neither acknowledge it nor drop its log.
+// Commit restores the FSM from the snapshot, and then publishes the snapshot. The order matters: until the restore, a
+// live store (see snapshotStore) would lose the snapshot in a crash. So until then the member must neither acknowledge
+// the snapshot nor drop its log.
 func (in *installation) Commit() (jraft.SnapshotMeta, error) {
 	err := in.writer.close()
 	if err == nil {

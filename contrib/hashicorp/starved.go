@@ -26,7 +26,8 @@ const (
 	stretchTime = time.Minute
 )
 
-// pauses records, for each factor of the timeout, until when that factor is needed.
+// pauses tracks how much recent scheduling pauses lengthen the election timeout. The timeout must be multiplied by at
+// least n until the time until[n].
 type pauses struct{ until [maxStretch + 1]time.Time }
 
 // note records how late a timer fired, and returns the factor for the timeout.

@@ -9,7 +9,8 @@ import (
 )
 
 // Some programs override Consumer of their NetworkTransport, and learn the leader's progress from the AppendEntries
-// calls that pass through. Without such calls, their checks for stale reads would always pass.
+// calls that pass through. This library makes no such calls, so it feeds them synthetic ones. Otherwise the programs'
+// checks for stale reads would always pass.
 
 // startTap starts to feed synthetic AppendEntries calls to a type that overrides Consumer, and discards the calls
 // that it passes on.

@@ -22,14 +22,14 @@ const (
 	keyTrial     = "jraft/trial"
 )
 
-// theirCandidate is the placeholder for a vote that hashicorp/raft stored. That library stores the candidate's
-// address, and this one its id. Neither recognizes the other's value, so each rejects every candidate for the rest of
-// that term.
+// theirCandidate is the placeholder for a vote that hashicorp/raft stored. hashicorp/raft stores the candidate's
+// address, whereas jraft stores its id. Neither library recognizes the other's value, so each rejects every candidate
+// for the rest of that term.
 const theirCandidate = "a-candidate-of-hashicorp-raft"
 
-// candidatePrefix returns the prefix of a stored candidate id. It repeats the term, because hashicorp/raft writes the
-// term of a vote before the candidate. A crash in between would otherwise turn jraft's old vote into a vote in the
-// new term, granted without comparing logs.
+// candidatePrefix returns the prefix of a stored candidate id. The prefix contains the term, because hashicorp/raft
+// writes the term of a vote before it writes the candidate. A crash between those two writes would otherwise turn
+// jraft's old vote into a vote in the new term, granted without comparing logs.
 func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
 
 // optional treats a missing key as a zero value. Stores have no common error value for a missing key, only the text
@@ -59,8 +59,9 @@ func loadHardState(s StableStore) (jraft.HardState, error) {
 	return h, errors.Join(termErr, voteErr, candidateErr, leaseErr)
 }
 
-// saveHardState writes what has changed. Keys are written one by one, so the order matters: the new
-// term voids the old vote, and the new vote counts only once its term is written, which comes last.
+// saveHardState writes the fields in which h differs from old. Keys are written one by one, so the order matters. The
+// new current term comes first, and voids the old vote. The term of the new vote comes last, because the vote counts
+// only once that is written.
 func saveHardState(s StableStore, old, h jraft.HardState) (err error) {
 	if h.Incarnation != old.Incarnation {
 		return errors.New("can't change this member's incarnation: the stores of hashicorp/raft don't record one")

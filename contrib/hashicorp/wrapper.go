@@ -11,8 +11,8 @@ import (
 )
 
 // A program may wrap a NetworkTransport as a Transport inside a type of its own, to count, delay or drop calls.
-// Messages are then tunneled through the wrapper's AppendEntries. The NetworkTransport unpacks them and sends them as
-// usual, so peers need not have a wrapper.
+// Messages are then tunneled through the wrapper's AppendEntries. The local NetworkTransport unpacks the messages and
+// sends them as usual, so peers need not have a wrapper.
 
 // findNetwork returns the NetworkTransport that t is, embeds or wraps, or nil if there is none.
 func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
@@ -56,8 +56,8 @@ func (t throughWrapper) Call(
 	return t.out.Call(ctx, addr, r)
 }
 
-// probeID is an invalid server id, which only a NetworkTransport encodes as probeAnswer. hidesNetwork uses it to
-// detect one.
+// probeID is an invalid server id. Only the EncodePeer method of a NetworkTransport returns probeAnswer for it, which
+// lets hidesNetwork detect a NetworkTransport inside a wrapper.
 const probeID, probeAnswer = "jraft: who is there?", "jraft: a NetworkTransport"
 
 // EncodePeer returns the address.
