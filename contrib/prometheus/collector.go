@@ -51,7 +51,7 @@ func (d *descs) Describe(out chan<- *prometheus.Desc) {
 }
 
 func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
-	// The label is not called "cluster", because many installations add that label to every target.
+	// The label is called "raft_cluster", because many installations add a label "cluster" to every target.
 	own := prometheus.Labels{"raft_cluster": cluster, "group": string(group), "peer": string(id)}
 	d := &descs{own, map[string]*prometheus.Desc{}}
 	d.describeCalls()
