@@ -284,8 +284,8 @@ func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err 
 	n += more
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		// The errors are compared with ==, to match only those of ReadFull itself, and not those that the store
-		// wraps.
+		// Compare with == to match only the errors of ReadFull itself. An EOF that the store has wrapped is a failure,
+		// and not the end of the file.
 		eof, o.next = true, nil
 	case err != nil:
 		o.closeFile()

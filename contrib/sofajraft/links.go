@@ -181,8 +181,8 @@ func (l *link) finish(x *exchange, err error) {
 	x.returned(r)
 }
 
-// warn logs why a call has failed, since the member only learns that no answer came. It does so
-// once for each outage, and at most once a minute if some calls fail while others succeed.
+// warn logs why a call has failed, since the member only learns that no answer came. warn logs once for each outage,
+// and at most once a minute if some calls fail while others succeed.
 func (l *link) warn(x *exchange, err error) {
 	if status.Code(err) == codes.Canceled || l.life.Err() != nil {
 		return

@@ -91,7 +91,7 @@ func (g *group) offer(c *bridge.Call) wire.Message {
 	return r
 }
 
-// getFile serves a part of a file to a follower in Java.
+// getFile serves a part of a file to a Java follower.
 func (t *Transport) getFile(m *wire.Method, r *wire.GetFileRequest) wire.Message {
 	t.mu.Lock()
 	groups := make([]*group, 0, len(t.groups))

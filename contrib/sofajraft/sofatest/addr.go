@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-// FreeAddr returns an unused loopback address. Its port is below the ephemeral range. Otherwise a member that dials a
-// peer that has not started yet could be assigned that peer's port as its source port, and keep it.
+// FreeAddr returns an unused loopback address. Its port is below the ephemeral range. An ephemeral port could become
+// the source port of a connection before the member listens on it, for instance when a peer dials that member.
 func FreeAddr() (string, error) {
 	var all error
 	for range 100 {

@@ -19,8 +19,8 @@ import (
 // Counter is the state machine of [Member] in Go: the same commands, the same state, and the same
 // snapshots. All numbers are big endian.
 //
-//	command   int64 delta, int64 client, int64 sequence; more is allowed, and only hashed
-//	value     += delta, unless the sequence is not above the last one of that client
+//	command   int64 delta, int64 client, int64 sequence; any further bytes affect only the hash
+//	value     += delta, if the sequence is higher than that client's last sequence
 //	hash      FNV-1a, 64 bits, of the index and the command of every command entry
 //	snapshot  one file "counter": int64 value, count, hash; int32 n; n times client and sequence
 type Counter struct {

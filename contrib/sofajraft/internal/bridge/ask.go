@@ -11,11 +11,11 @@ import (
 // callTime is the timeout that sofa-jraft uses for most calls.
 const callTime = 5 * time.Second
 
-// call is a call of this member that has not returned yet.
+// call is an outgoing call that has not returned yet.
 type call struct {
 	to       raft.PeerID
 	addr     string
-	peer     string // the id in the field to, in sofa-jraft's notation
+	peer     string // the receiver, in sofa-jraft's notation
 	term     raft.Term
 	returned func(response wire.Message) // receives the response, or nil if the call failed
 }
@@ -98,9 +98,9 @@ func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 // askVote asks for a vote or a pre-vote.
 //
 // During a leadership transfer, the pre-vote tells voters of this library that the leader wants this member to take
-// over. Voters of sofa-jraft reject a pre-vote while they hear from the leader, but still grant the real vote. So in
-// a transfer, any answer from an earlier term counts as a granted pre-vote: it shows that the voter is reachable,
-// which is all that the pre-vote must check.
+// over. Voters of sofa-jraft reject a pre-vote while they hear from the leader, but still grant the real vote. So in a
+// transfer, any response with a lower term than the request's counts as a granted pre-vote. Such a response shows that
+// the voter is reachable, which is all that the pre-vote must check.
 func (b *Bridge) askVote(c *call, v *message.RequestVote) {
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.RequestVoteResponse)

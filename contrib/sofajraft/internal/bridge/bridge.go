@@ -23,8 +23,8 @@ type Options struct {
 	ElectionTimeout time.Duration
 }
 
-// Call is a call to another member. Ordered calls to one member must arrive in their order. Report
-// the result with [Bridge.Returned].
+// Call is a call to another member. Calls to one member that have Ordered set must arrive in the order in which they
+// were made. Report the result with [Bridge.Returned].
 type Call struct {
 	ID      uint64
 	Addr    string
@@ -66,12 +66,12 @@ type Bridge struct {
 	now  time.Duration
 	term raft.Term // the highest term seen in this member's messages
 
-	// leadTerm is the latest term with a known leader, and leader is that leader. received is the last index of its
-	// entries that was passed on to this member.
+	// leadTerm is the latest term with a known leader, and leader is that leader. received is the index of the last
+	// entry from that leader that was passed on to this member.
 	leadTerm raft.Term
 	leader   raft.PeerID
 	received raft.Index
-	synced   bool // received is valid for the current leader
+	synced   bool // the field received is valid for the current leader
 
 	number uint64 // the number of the last call, in either direction
 	served []*incomingCall

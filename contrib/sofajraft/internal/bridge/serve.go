@@ -10,8 +10,8 @@ import (
 )
 
 // reorderTimeout is how long an out-of-order AppendEntries waits for its predecessor. gRPC serves each call in its own
-// goroutine, so about one request in a few dozen overtakes another. Rejecting it would cost the leader a probe, and
-// all requests in flight.
+// goroutine, so about one request in a few dozen overtakes another. If such a request were rejected, the leader would
+// have to probe, and resend all requests in flight.
 const reorderTimeout = 100 * time.Millisecond
 
 // replyTimeout is how long an incoming call waits for this member's reply. It is shorter than sofa-jraft's timeout of 5
@@ -20,25 +20,27 @@ const replyTimeout = 4 * time.Second
 
 // incomingCall is an incoming call from another member that has not been answered yet.
 type incomingCall struct {
-	id     uint64
-	from   raft.Peer
-	term   raft.Term
-	number uint64 // matches this member's reply to the call, for replies that echo a number
+	id   uint64
+	from raft.Peer
+	term raft.Term
+	// number is passed to this member with the call. A reply that echoes it belongs to this call.
+	number uint64
 	// respond builds a response of the right type for this call, with only these fields set.
 	respond  func(term raft.Term, ok bool, e *wire.Error) wire.Message
 	answered bool
 
 	until time.Duration
-	due   func(*Bridge) // called when the deadline until has passed
+	due   func(*Bridge) // called once the time in the field until has passed
 
 	kind      kind
-	pre       bool                   // for a vote: it is a pre-vote
-	prev      raft.Index             // for an append or a heartbeat: the index before its entries
-	last      raft.Index             // for an append or a heartbeat: the index of its last entry, or prev
-	overtakes bool                   // the request arrived out of order, and waits for its predecessor
-	rejected  *int64                 // for a rejected heartbeat: the last index at which the logs may match
-	snapshot  raft.SnapshotMeta      // for an install: the snapshot, or zero while it is being fetched
-	body      *message.AppendEntries // the entries that this member has not acknowledged yet
+	pre       bool       // the call asks for a pre-vote
+	prev      raft.Index // the index before the entries of an append or heartbeat
+	last      raft.Index // the index of the call's last entry, or prev if it has none
+	overtakes bool       // the request arrived out of order, and waits for its predecessor
+	// rejected is set if this member has rejected a heartbeat. It is the last index at which the logs may match.
+	rejected *int64
+	snapshot raft.SnapshotMeta      // the snapshot to install, or zero while it is being fetched
+	body     *message.AppendEntries // the entries that this member has not acknowledged yet
 }
 
 // kind is the type of an incoming call.
@@ -143,8 +145,8 @@ func (s *incomingCall) identify(server string, term int64) (err error) {
 }
 
 // serveVote passes a vote request to this member. sofa-jraft does not mark the requests of a leadership transfer, and
-// grants votes whether or not there is a leader. So every real vote is treated as a transfer, which ignores a current
-// leader. A pre-vote is not.
+// grants votes whether or not there is a leader. So serveVote marks every request except a pre-vote as a transfer,
+// which this member may grant even while it has a leader.
 func (b *Bridge) serveVote(s *incomingCall, r *wire.RequestVoteRequest) error {
 	last, err := wire.ParseLogID(r.LastLogTerm, r.LastLogIndex)
 	if err == nil {
@@ -180,9 +182,9 @@ const (
 // acceptLeader records the sender of s as the leader of its term. If the sender can't be that leader, it rejects the
 // call and returns false.
 //
-// Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote
-// is durable, and may forget it. This member must not see the second leader. The rejection carries a higher term,
-// which ends the disputed term, as a member of sofa-jraft would.
+// Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote is
+// durable, and may forget that vote in a crash. This member must not see the second leader. The rejection carries a
+// higher term, to end the disputed term. A member of sofa-jraft responds in the same way.
 func (b *Bridge) acceptLeader(s *incomingCall) bool {
 	switch latest := max(b.term, b.leadTerm); {
 	case s.term > max(latest, enoughTerms)+maxTermStep:
@@ -243,14 +245,15 @@ func (b *Bridge) serveAppend(s *incomingCall, r *wire.AppendEntriesRequest) erro
 	return nil
 }
 
-// probe returns the probe number that matches this member's rejection to s.
+// probe returns the Probe number for the AppendEntries of s. This member echoes the number in a rejection, which shows
+// that the rejection is for s.
 func (s *incomingCall) probe() uint32 { return uint32(s.number) | 1<<31 }
 
 // passAppend delivers a request to this member, and then any out-of-order requests that were waiting for it.
 func (b *Bridge) passAppend(s *incomingCall, body *message.AppendEntries) {
 	if s.kind == heartbeat {
-		// The AppendEntries delivers the commit index. The Heartbeat produces the reply, which does not wait for the
-		// disk.
+		// Deliver two messages. The AppendEntries carries the commit index. The Heartbeat makes this member reply
+		// without waiting for the disk.
 		b.deliver(s.from.ID, s.term, body)
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Round: s.number, Addr: s.from.Addr})
 		b.repeatInstalls(s.from.ID, s.term)
@@ -289,9 +292,9 @@ func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 	b.dropAnswered()
 }
 
-// passRest delivers the entries of s after index match, which this member has acknowledged. The member accepts none
-// of a request's entries if they begin before its log, and expects the leader to continue after match. But a Java
-// leader would repeat the same request.
+// passRest delivers the entries of s that follow match, the index that this member has acknowledged. If a request's
+// entries begin before the member's log, the member accepts none of them, and expects the leader to continue after
+// match. A Java leader would repeat the same request instead, so the bridge continues for it.
 func (b *Bridge) passRest(s *incomingCall, match raft.Index) {
 	n := match - s.prev
 	rest := *s.body
@@ -317,8 +320,8 @@ func (b *Bridge) answerHeartbeat(m *raft.Message, r *message.HeartbeatReply) {
 	b.dropAnswered()
 }
 
-// serveTimeoutNow passes the request to this member. The response has the leader's own term, so it does not depose
-// the leader: the member first checks with a pre-vote that it would win.
+// serveTimeoutNow passes the request to this member. The response carries the leader's own term, so that the leader
+// does not step down yet. This member first checks with a pre-vote that it would win the election.
 func (b *Bridge) serveTimeoutNow(s *incomingCall, r *wire.TimeoutNowRequest) error {
 	if err := s.identify(r.Server, r.Term); err != nil {
 		return err
@@ -349,8 +352,8 @@ func (b *Bridge) serveRead(s *incomingCall, r *wire.ReadIndexRequest) error {
 	return nil
 }
 
-// answerRead answers a read index request, and all earlier ones from the same follower, because the leader replaces a
-// waiting request with a newer one.
+// answerRead answers a read index request, and all earlier requests from the same follower. Those would get no answer
+// otherwise, because the leader replaces a waiting request with a newer one.
 func (b *Bridge) answerRead(m *raft.Message, r *message.ReadIndexReply) {
 	for _, s := range b.served {
 		switch {

@@ -83,7 +83,8 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 		})
 		return
 	}
-	// Report an earlier failure only now, so that a follower that always fails does not cause a busy loop.
+	// Report a failed installation only when the leader repeats its request. An immediate report would cause a busy
+	// loop with a follower that always fails.
 	if p.failed == last {
 		p.failed = raft.LogID{}
 		b.deliver(c.to, c.term, &message.InstallSnapshotReply{

@@ -151,7 +151,7 @@ type ReadIndexRequest struct {
 	Group, Server string
 	Contexts      [][]byte
 	Peer          string
-	ReadOnly      *int64 // 1 allows a lease read
+	ReadOnly      *int64 // the value 1 allows a lease read
 }
 
 // ReadIndexResponse is the response to a [ReadIndexRequest].
