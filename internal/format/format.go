@@ -10,7 +10,7 @@ import (
 
 const upgrade = "run the newer program that wrote it, or restore a backup from before that ran"
 
-// Version returns the error for something whose version this program does not read.
+// Version returns the error for data in a format version that this program can't read. The string what names the data.
 func Version(what string, found, known uint32) error {
 	next := upgrade
 	if found < known {
