@@ -1,5 +1,5 @@
-// Package invariant has the assertions of the protocol. They are always on. A member stops at once
-// if one fails: to continue could lose acknowledged entries, and to stop can't.
+// Package invariant has the assertions of the protocol. They are always on. A member stops at once if an assertion
+// fails. Continuing could lose acknowledged entries, whereas stopping is always safe.
 package invariant
 
 import "fmt"
@@ -16,8 +16,8 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("invariant broken: %s %v", v.What, v.Vals)
 }
 
-// Check panics with a [*Violation] unless ok. The sentence what says what must hold, and vals are
-// the numbers that it is about. Check allocates nothing if ok.
+// Check panics with a [*Violation] unless ok is true. The parameter what states the invariant, and vals are the values
+// involved. Check allocates nothing if ok is true.
 func Check(ok bool, what string, vals ...uint64) {
 	if !ok {
 		fail(what, append([]uint64(nil), vals...))
