@@ -119,7 +119,7 @@ func (q *Queue) run() {
 	}
 }
 
-// take returns the queued lines. If there are none, the goroutine must end.
+// take returns the queued lines. If there are none, the calling goroutine must exit.
 func (q *Queue) take() (lines []line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
