@@ -22,7 +22,8 @@ type File struct {
 	Text []byte
 }
 
-// maxFileBytes limits the size of a PEM file. It is about seventy times the bundle of all public authorities.
+// maxFileBytes limits the size of a PEM file. The limit is about seventy times the size of the bundle of all public
+// authorities.
 const maxFileBytes = 16 << 20
 
 // ReadFile reads a file without parsing it.
@@ -131,8 +132,8 @@ type block struct {
 	certificate *x509.Certificate // nil if the block is not a certificate
 }
 
-// decode parses the lines of one PEM block. Error texts are predicates, to which the caller prepends the block's
-// name.
+// decode parses the lines of one PEM block. An error text has no subject, as in "is cut off or damaged", because the
+// caller prepends the block's name.
 func decode(lines []byte) (b block, err error) {
 	if b.Block, _ = pem.Decode(lines); b.Block == nil {
 		return b, errors.New("is cut off or damaged")
@@ -192,7 +193,7 @@ func plainText(b []byte) string {
 			text = string(utf16.Decode(units))
 		}
 	}
-	// Zero bytes are what remains of UTF-16 that was appended to a file in ASCII.
+	// Also remove zero bytes, which occur if UTF-16 text was appended to an ASCII file.
 	text = strings.NewReplacer("\ufeff", "", "\x00", "", "\r\n", "\n", "\r", "\n").Replace(text)
 	return strings.ReplaceAll(text, "-----"+begin, "-----\n"+begin)
 }

@@ -19,7 +19,7 @@ type Actor interface {
 }
 
 // inlineHandler lets an Actor process messages in the stream's goroutine. It stops doing so once several groups use the
-// transport, because they would delay each other.
+// transport, because the groups would delay each other.
 type inlineHandler struct {
 	Actor
 	t *Transport

@@ -43,8 +43,8 @@ func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 }
 
 // onEnd decides whether to suspect the senders of a stream that has ended. A sender is not suspected if the peer
-// finished the stream in an orderly way, as it does when its certificate is about to expire. Nor is it suspected if
-// it has another control stream: it may have reconnected long before this side noticed the end.
+// finished the stream in an orderly way, as it does when its certificate is about to expire. Nor is a sender suspected
+// if it has another control stream, since it may have reconnected long before this side noticed the end.
 //
 // The end of a bulk stream counts too, because its remaining messages can arrive after the control stream has ended,
 // and would make the sender look alive.

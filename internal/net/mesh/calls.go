@@ -60,11 +60,11 @@ type callConn struct {
 	ctx         context.Context // canceled with the cause when the connection ends
 	cancel      context.CancelCauseFunc
 	inProgress  int          // the number of calls; guarded by calls.mu
-	unreachable atomic.Bool  // the last call failed with ErrUnreachable, which State may reflect only later
+	unreachable atomic.Bool  // the last call failed with ErrUnreachable; Caller.State may lag behind
 	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
 
-	// turn is a lock that a large request holds until it completes. It is used only until the peer's first reply
-	// cancels answered. See awaitTurn.
+	// turn is a lock that a large request holds until it completes. The lock is used only until the peer's first reply,
+	// which cancels the context answered. See awaitTurn.
 	turn     chan struct{}
 	answered context.Context
 	answer   context.CancelFunc
@@ -74,8 +74,8 @@ type callConn struct {
 // into unprovenBytes.
 const smallRequestBytes = 512
 
-// awaitTurn sends large requests one at a time until the peer has answered any request. Until the peer has
-// authenticated this process, it closes a connection that has more than unprovenBytes pending.
+// awaitTurn sends large requests one at a time until the peer has answered any request. This is needed because the peer
+// closes an unauthenticated connection that has more than unprovenBytes pending.
 func (cc *callConn) awaitTurn(ctx context.Context, bytes int) (done func(), err error) {
 	if bytes > smallRequestBytes && cc.answered.Err() == nil {
 		select {
@@ -144,7 +144,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	waited := time.Since(began)
 	timeout := time.AfterFunc(t.o.Times.Call-waited, func() {
 		cancel(errSilent)
-		if waited < t.o.Times.Connect { // a call that was queued for long did not give the peer the full timeout
+		// Blame the connection only if the call was not queued for long, so that the peer had time to answer.
+		if waited < t.o.Times.Connect {
 			p.calls.close(errSilent) // the connection may be half open
 		}
 	})

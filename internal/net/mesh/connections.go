@@ -15,12 +15,12 @@ import (
 const (
 	// defaultDescriptors is the assumed descriptor limit where the system does not report one.
 	defaultDescriptors = 4096
-	// maxDefaultConnections caps the default connection limit. It allows three connections from each of maxPeers, and
-	// some more.
+	// maxDefaultConnections caps the default connection limit. It is somewhat more than three connections for each of
+	// maxPeers peers.
 	maxDefaultConnections = 4096
-	// maxUnproven limits the number of unauthenticated connections. It is more than health checks and new peers need
-	// at any moment. It bounds the resources of unknown clients: each connection costs a few goroutines and buffers,
-	// and unprovenBytes.
+	// maxUnproven limits the number of unauthenticated connections. Health checks and new peers never need that many at
+	// once. The limit bounds the resources that unknown clients can use: each connection costs a few goroutines and
+	// buffers, and up to unprovenBytes of data.
 	maxUnproven = 256
 
 	// unprovenBytes limits the incomplete messages on an unauthenticated connection. It is enough for the largest

@@ -47,8 +47,8 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// expiryProblem returns a warning about limit, the first certificate to expire in the chain of own. It returns ""
-// while more than a quarter of limit's validity period is left.
+// expiryProblem returns a warning if the certificate limit has at most a quarter of its validity period left, and ""
+// otherwise. own is this process's certificate, and limit is the certificate that expires first in own's chain.
 func expiryProblem(own, limit *x509.Certificate) string {
 	which := "the certificate of this process"
 	if !limit.Equal(own) {
@@ -63,8 +63,8 @@ func expiryProblem(own, limit *x509.Certificate) string {
 	return ""
 }
 
-// ownChain returns the certificates that peers see, or nil if they are not known, and the
-// authorities that this process trusts.
+// ownChain returns the certificates that this process presents to peers, and the authorities that it trusts. It returns
+// nil if the certificates are not known.
 func ownChain(source TLSSource) (certs.Chain, *x509.CertPool) {
 	config, err := source.Client()
 	if err != nil || len(config.Certificates) == 0 {

@@ -108,7 +108,9 @@ func (f *tlsFiles) refresh() {
 		f.used, f.lastWarning = next, ""
 	case next == nil || next != f.used && f.check(f.used) == nil:
 		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
-	default: // the files in use fail too, and peers may trust more authorities than this process does
+	// The files in use fail the check too. Use the files on disk, since peers may trust more authorities than this
+	// process does.
+	default:
 		f.used = next
 		f.warn("peers are likely to refuse the certificate of this process: replace it", err)
 	}
@@ -151,9 +153,9 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 	return s, nil
 }
 
-// maySkip reports whether files with that many unparsable blocks may be used, given their remaining content rest. A
-// group may have run with such blocks for years, so they prevent neither a start nor a renewal. But a new unparsable
-// block may mean that a file is only half written.
+// maySkip reports whether the files may be used although some of their PEM blocks can't be parsed. blocks is the number
+// of such blocks, and rest is the remaining content. A group may have run with unparsable blocks for years, so they
+// prevent neither a start nor a renewal. But a new unparsable block may mean that a file is only half written.
 func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
 	if f.used != nil {
 		return blocks <= len(f.used.skipped)
@@ -198,8 +200,8 @@ func (f *tlsFiles) check(s *fileSet) error {
 			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, id)
 		}
 	}
-	// Peers may dial a different name than the one that this process knows. So require the host name only if the
-	// certificate in use has it.
+	// Peers may dial a different name than the one that this process knows. So the new certificate must be valid for
+	// f.host only if the certificate in use is.
 	if f.used.chain[0].VerifyHostname(f.host) != nil {
 		return nil
 	}

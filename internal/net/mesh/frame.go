@@ -15,7 +15,7 @@ import (
 // little endian, is:
 //
 //	0  version  uint8, 1
-//	1  flags    uint8, see below. Others are ignored
+//	1  flags    uint8, see below; unknown flags are ignored
 //	2  messages, up to the end: each a uint32 length and that many bytes, see package transport
 const (
 	FrameVersion   = 1

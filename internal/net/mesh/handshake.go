@@ -70,7 +70,7 @@ func revisionOf(header Header) envelope.Revision {
 	return min(envelope.Revision(r), envelope.Newest)
 }
 
-// single returns the value of a header that must come once, or "".
+// single returns the value of key in h, or "" unless the key has exactly one value.
 func single(h Header, key string) string {
 	if v := h[key]; len(v) == 1 {
 		return v[0]
@@ -83,7 +83,7 @@ type Remote struct {
 	identity
 	cluster string
 	lane    string
-	conn    *Conn // may be nil
+	conn    *Conn // nil if the connection is not from Transport.Limit
 	peer    *peer // the peer for the address that the remote process advertises; may be nil
 }
 

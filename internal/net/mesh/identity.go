@@ -64,7 +64,7 @@ func (o *Options) identify(state *tls.ConnectionState, cluster string) (identity
 	return i, nil
 }
 
-// namedIn returns the members of the cluster that the certificate of a connection is for.
+// namedIn returns the members of the cluster that the peer's certificate in s names.
 func (o *Options) namedIn(s tls.ConnectionState, cluster string) ([]raft.PeerID, error) {
 	if o.names == nil {
 		return uriNames(&s, cluster)
@@ -102,7 +102,8 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 	return ids, nil
 }
 
-// expiry returns when the certificate is no longer valid: when the last of its chains expires.
+// expiry returns when the peer's certificate expires. If the certificate has several verified chains, the chain that
+// stays valid longest counts.
 func expiry(s *tls.ConnectionState) time.Time {
 	if len(s.VerifiedChains) == 0 {
 		return s.PeerCertificates[0].NotAfter

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// send queues those of the messages that belong to this lane.
+// send queues the messages that belong to this lane, and ignores the others.
 func (l *lane) send(msgs []raft.Message, bulk bool) {
 	queued := false
 	for i := range msgs {
@@ -74,7 +74,7 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	for last := time.Now(); ; {
 		wake := l.queue.wake
 		if err := l.sendFrame(s, ping); err != nil {
-			// The stream has ended. Wait for the receiving goroutine, which learns the cause.
+			// The stream has ended. Wait until the receiving goroutine has found the cause, and canceled s.ctx.
 			<-s.ctx.Done()
 			return nil, context.Cause(s.ctx)
 		}

@@ -46,7 +46,7 @@ func (l *closableListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements [net.Listener]. Only the first call is passed on.
+// Close implements [net.Listener]. Only the first call closes the underlying listener.
 func (l *closableListener) Close() (err error) {
 	l.once.Do(func() {
 		close(l.closed)

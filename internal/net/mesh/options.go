@@ -62,13 +62,13 @@ type Times struct {
 	Idle        time.Duration // a stream without messages is closed after this long, except for KeepConnected
 	Orphan      time.Duration // the receiver closes a stream after this long without a ping or bulk data
 	Call        time.Duration // limits one call, including the reading of its reply
-	Request     time.Duration // limits the time from the headers of a request to its end
+	Request     time.Duration // limits how long a request may take to arrive after its headers
 	Write       time.Duration // limits one write to an incoming connection
 	Certificate time.Duration // the interval between checks of this process's certificate
-	Renewal     time.Duration // replaces Certificate while the certificate is due for renewal
+	Renewal     time.Duration // the interval between those checks while the certificate is due for renewal
 }
 
-// Defaults returns the default options of the public package with that name.
+// Defaults returns the default options. name is the public package's name, which prefixes errors and log lines.
 func Defaults(name string) *Options {
 	return &Options{
 		name:            name,

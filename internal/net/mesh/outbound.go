@@ -132,10 +132,11 @@ func (s *outbound) open() error {
 // connection.
 type renewal struct {
 	l       *lane
-	expires time.Time      // when the old connection expires
-	due     *time.Timer    // fires when it is time to dial the replacement
-	made    chan *outbound // receives the new connection, or nil on failure; is nil unless dialing
-	cancel  context.CancelFunc
+	expires time.Time   // when the old connection expires
+	due     *time.Timer // fires when it is time to dial the replacement
+	// made receives the new connection, or nil if dialing failed. The channel itself is nil except while dialing.
+	made   chan *outbound
+	cancel context.CancelFunc
 }
 
 func (l *lane) newRenewal(expires time.Time) *renewal {

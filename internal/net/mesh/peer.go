@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// peer has the connections to one address, and its counters.
+// peer contains the connections and the counters for one address.
 type peer struct {
 	t        *Transport
 	addr     string
@@ -54,8 +54,8 @@ func (p *peer) send(msgs []raft.Message) {
 	p.bulk.send(msgs, true)
 }
 
-// onSilence ends the session of a lane whose peer has stopped answering. If it is the control lane, the bulk stream
-// and the calls are ended too, because they allow time for large transfers and would notice much later.
+// onSilence ends the session of a lane whose peer has stopped answering. If l is the control lane, onSilence also ends
+// the bulk stream and the calls. Their timeouts allow for large transfers, so they would detect the silence much later.
 func (p *peer) onSilence(l *lane) {
 	l.end(errSilent)
 	if l == p.control {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// lookupTime limits one DNS lookup. It is enough for resolv.conf's default of three servers, two attempts and
-	// five seconds.
+	// lookupTime limits one DNS lookup. With the defaults of resolv.conf, a lookup can take 30 seconds: two attempts of
+	// five seconds at each of three servers.
 	lookupTime = 35 * time.Second
 	// freshTime is how long to wait for a DNS lookup before using the addresses from an earlier lookup. A healthy
 	// name server nearby answers sooner, so a peer that has moved is found at the first attempt.
@@ -77,7 +77,7 @@ func (r *resolver) lookup(t *Transport, host string) {
 	addrs, err := t.o.lookup(ctx, host)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// "Not found" also replaces the cached addresses, which may belong to another host by now.
+	// A "not found" answer clears the cached addresses, because they may belong to another host by now.
 	if err == nil || isNotFound(err) {
 		r.addrs = addrs
 	}

@@ -11,12 +11,12 @@ import (
 // that has restarted elsewhere, so the source address is dialed too. It is tried after the addresses from DNS, and
 // only while the peer's incoming connection is open.
 //
-// Behind NAT, the source address may lead to another member, or even to this one. So the process that answers must
-// advertise the peer's address in its handshake.
+// Behind NAT, the source address may lead to another member, or even to this process. So the connection is rejected if
+// the process that answers advertises a different address than the peer's in its handshake.
 type source struct {
 	mu      sync.Mutex
 	conn    *Conn  // an incoming connection from the peer, or nil
-	offered net.IP // the source address that the last connection attempt was given, or nil
+	offered net.IP // the source address that appendTo added for the last dial, or nil
 	wrong   net.IP // a source address that has led to another process
 }
 
@@ -30,7 +30,8 @@ func (s *source) note(c *Conn, lane string) {
 	}
 }
 
-// appendTo returns addrs, the peer's addresses from DNS, followed by its source address if that is worth trying.
+// appendTo appends the peer's source address to addrs, its addresses from DNS. It omits a source address that is
+// unknown, is already in addrs, or has led to another process.
 func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()

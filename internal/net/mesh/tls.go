@@ -27,8 +27,8 @@ func (f TLSSource) Client() (*tls.Config, error) {
 	return c, err
 }
 
-// Server returns a configuration that requires a certificate of each client. If there are
-// protocols, it offers those by ALPN.
+// Server returns a configuration that requires a certificate of each client. It offers the given protocols, if any, by
+// ALPN.
 func (f TLSSource) Server(protocols ...string) *tls.Config {
 	return &tls.Config{
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {

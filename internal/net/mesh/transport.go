@@ -185,11 +185,11 @@ func (t *Transport) Unregister(group raft.GroupID) {
 	t.retrySoon()
 }
 
-// retryPause is the minimum time between two calls of retryNow by retrySoon.
+// retryPause is the minimum interval at which retrySoon calls retryNow.
 const retryPause = 250 * time.Millisecond
 
-// retrySoon ends the back-off to all peers, so that a new member need not wait for it. When many
-// groups start or stop together, it does so once in each retryPause.
+// retrySoon ends the back-off of the connections to all peers, so that a new member can connect at once. Many groups
+// may start or stop together, so retrySoon ends the back-off at most once in each retryPause.
 func (t *Transport) retrySoon() {
 	if t.retries.Add(1) > 1 {
 		return

@@ -11,9 +11,9 @@ import (
 // watchdog detects an outgoing stream that makes no progress. Each pong proves that data has arrived since the
 // previous pong, so a stream without pongs is broken in one direction or the other.
 //
-// A peer of protocol revision 0 does not accept frames in pieces, and answers only explicit pings. It is sent a ping
-// for each LargeBytes of data. A large frame gets extra time in proportion to its size, and is assumed to make
-// progress meanwhile, unless the previous large frame did not arrive.
+// A peer of protocol revision 0 does not accept frames in pieces, and answers only explicit pings. Such a peer is sent
+// a ping for each LargeBytes of data, and a large frame gets extra time in proportion to its size. During that time the
+// frame is assumed to make progress, unless the previous large frame did not arrive.
 type watchdog struct {
 	mu        sync.Mutex
 	heard     time.Time     // when the last pong arrived
@@ -103,12 +103,13 @@ func (s *outbound) reportProgress() {
 	}
 }
 
-// slowLinkFactor multiplies Times.Silence for a minute after a stream with large frames has exceeded that timeout.
-// The link may be too slow to carry one piece within the timeout, in which case no attempt would ever succeed.
+// slowLinkFactor multiplies Times.Silence for a minute after a stream with large frames has exceeded that timeout. The
+// link may be too slow to carry one piece of a frame within the normal timeout, and then every attempt would fail.
 const slowLinkFactor = 4
 
-// updateLateAt updates l.lateAt after a pong on a stream that has carried large frames since largeAt. If those frames
-// arrive without a late pong, the previous stream was broken rather than slow, and the normal timeout is restored.
+// updateLateAt updates l.lateAt after a pong on a stream that has carried large frames since largeAt. A late pong shows
+// that the link is slow, and keeps the timeout extended. If the frames arrive and no pong is late, the previous stream
+// was broken rather than slow, and the normal timeout is restored.
 func (l *lane) updateLateAt(largeAt time.Time, silence time.Duration, partial bool) {
 	switch limit, lateAt := l.t.o.Times.Silence, l.lateAt.Load(); {
 	case silence >= limit:

@@ -82,11 +82,12 @@ func Bulk(bytes int) []raft.Message {
 	return []raft.Message{MessageTo("g", &message.AppendEntries{Entries: []raft.Entry{e}})}
 }
 
-// Patience bounds every wait. It is no measure of speed: only a test that fails uses it up.
+// Patience is the timeout of every wait. It can be generous, because only a failing test waits that long.
 const Patience = time.Minute
 
-// Until waits until f returns true. In virtual time it then lets all goroutines come to rest, so that the test can read
-// the counters and logs that belong to the same event. In real time, f must contain all that the test asserts.
+// Until waits until f returns true. In virtual time it then waits until all goroutines are blocked, so that the test
+// can read the counters and logs of the same event. In real time that is impossible, so f must check every condition
+// that the test asserts.
 func Until(t testing.TB, f func() bool, what string) {
 	t.Helper()
 	require.Eventually(t, f, Patience, time.Millisecond, what)
