@@ -13,7 +13,8 @@ import "unsafe"
 const (
 	lineBytes = 64 // the size of a cache line
 	maxLines  = lineBytes - 1
-	// sliceBytes is how much of a slice is loaded. The processor detects a longer scan by itself.
+	// sliceBytes is how much of a slice is prefetched. If the program reads further, the processor's own prefetcher
+	// takes over.
 	sliceBytes = 3 * lineBytes
 )
 
@@ -34,7 +35,7 @@ func (l *List) Reset() { l.count = 0 }
 // Load starts to prefetch all ranges, and does not wait for them.
 func (l *List) Load() { load(l.spans[:l.count]) }
 
-// Add adds what p points to, unless it is nil.
+// Add adds the memory that p points to, unless p is nil.
 func Add[T any](l *List, p *T) {
 	if p != nil {
 		l.add(uintptr(unsafe.Pointer(p)), unsafe.Sizeof(*p))
@@ -47,7 +48,7 @@ func AddSlice[T any](l *List, s []T) {
 	l.add(uintptr(unsafe.Pointer(first)), min(uintptr(cap(s))*unsafe.Sizeof(*first), sliceBytes))
 }
 
-// Value starts to load what p points to, up to about 4 KB.
+// Value starts to prefetch the memory that p points to, up to about 4 KB.
 func Value[T any](p *T) {
 	if p != nil {
 		var spans [1]span
