@@ -39,7 +39,7 @@ func WarnIfCopied(log *slog.Logger, name, why string) {
 		return
 	}
 	level := slog.LevelWarn
-	if runtime.GOOS == "darwin" { // every Mac copies on write, and few Macs run a service
+	if runtime.GOOS == "darwin" { // don't warn: this affects every Mac, and few Macs run a service
 		level = slog.LevelInfo
 	}
 	log.Log(context.Background(), level, "log store: every write needs new disk space here, so on "+

@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// DirectFS is an [FS] that may support direct I/O, which bypasses the page cache. It is a separate interface, so that
-// a wrapper that embeds an FS to observe writes does not inherit a way around itself.
+// DirectFS is an [FS] that may support direct I/O, which bypasses the page cache. OpenDirect is not a method of FS,
+// because a wrapper that embeds an FS to observe writes would inherit it, and miss the direct writes.
 type DirectFS interface {
 	// OpenDirect opens an existing file for direct writes, which are visible through the file's other handles. It
 	// fails with errors.ErrUnsupported if the file system has no direct I/O, or does not overwrite in place.
@@ -76,8 +76,8 @@ func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	return f.WriteBlocks(offset, size, nil, nil)
 }
 
-// Zero is like [WriteZeros], but where the system can, it only marks most of a large range as
-// unwritten. The space stays allocated. It is durable after Sync.
+// Zero is like [WriteZeros], but faster for a large range. If the system supports it, Zero marks most of the range as
+// unwritten instead of writing it. The space stays allocated. The change is durable after Sync.
 func Zero(f File, from, to int64) error {
 	const unit = int64(len(zeros))
 	if r, ok := f.(rangeFile); ok && to-from > 2*unit {
@@ -85,7 +85,8 @@ func Zero(f File, from, to int64) error {
 		if err := r.zeroRange(aligned, to-aligned); err == nil {
 			to = aligned
 		} else if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, ErrNoSpace) {
-			return err // ErrNoSpace falls back to WriteZeros, because overwriting needs no new space
+			// ErrNoSpace is not returned: WriteZeros below can still succeed, because overwriting needs no new space.
+			return err
 		}
 	}
 	return WriteZeros(f, from, to)

@@ -67,7 +67,7 @@ var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // zeroBlocks is never written, so unlike a cleared buffer it occupies no physical memory.
 var zeroBlocks [len(zeros) + directBlock]byte
 
-// aligned returns b from its first address that is a multiple of a block.
+// aligned returns the part of b that begins at its first block-aligned address.
 func aligned(b []byte) []byte { return b[-uintptr(unsafe.Pointer(&b[0]))%directBlock:] }
 
 func (d osDirect) WriteBlocks(offset, size int64, head, data []byte) error {

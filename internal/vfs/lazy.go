@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// Lazy wraps files for one of many stores below a directory that this process has already locked. The store's own
-// directory, dir, is created only with its first subdirectory, and appears empty until then. Lock does nothing. An
+// Lazy returns an FS that creates dir only together with its first subdirectory. Until then, dir appears empty. The FS
+// is meant for one of many stores below a directory that this process has already locked, so its Lock does nothing. An
 // unused store therefore creates no files.
 func Lazy(files FS, dir string) FS { return &lazy{FS: files, dir: dir} }
 

@@ -50,7 +50,7 @@ type memNode struct {
 
 func newMemDir() *memNode { return &memNode{names: &memNames{}} }
 
-// find returns the node at name as a running process sees it.
+// find returns the node at name in the current state, including changes that are not synced.
 func (m *Mem) find(name string) (*memNode, error) {
 	n := m.root
 	for _, part := range split(name) {

@@ -149,8 +149,8 @@ func (f watchFile) WriteBack(offset, size int64) error {
 // sectors, sizes and names. The string kept has a digit for each unsynced change, which is 1 if the change survives.
 // m itself is not modified.
 //
-// If there are more than full unsynced changes, PowerLosses tries only a deterministic sample of the subsets, and
-// returns false. It skips the states whose hashes are in seen, and adds the others.
+// If the number of unsynced changes exceeds the parameter full, PowerLosses tries only a deterministic sample of the
+// subsets, and returns false. It skips the states whose hashes are in seen, and adds the others.
 func (m *Mem) PowerLosses(
 	full int, seen map[uint64]bool, f func(after *Mem, kept string),
 ) (complete bool) {

@@ -8,8 +8,8 @@ import (
 // Op is a kind of operation. [Mem] counts operations and injects faults by kind.
 type Op uint8
 
-// These are the kinds of operation, each with the methods that count as it. The kinds up to OpSyncDir change
-// something.
+// These are the kinds of operation. The comment beside a kind lists the methods that it covers. The kinds up to
+// OpSyncDir modify the file system.
 const (
 	OpCreate Op = iota // Create, Link and MkdirAll
 	OpRename
@@ -154,8 +154,8 @@ func (m *Mem) FlipBit(name string, offset int64, bit uint) error {
 	return nil
 }
 
-// Clone returns an independent copy of the current file system, including what is not synced,
-// without open files, locks and faults. Crashes of both draw from the same random source.
+// Clone returns an independent copy of the file system, including changes that are not synced. Open files, locks and
+// faults are not copied. The copy shares the original's random source.
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -51,7 +51,7 @@ func (e *extent) apply(c change) {
 	e.trim()
 }
 
-// trim removes what is beyond the size, so that a file that grows again has zeros there.
+// trim discards the data beyond e.size, so that a file that grows again has zeros there.
 func (e *extent) trim() {
 	whole := int((e.size + SectorBytes - 1) / SectorBytes)
 	if len(e.sectors) > whole {

@@ -9,10 +9,10 @@ type Orphanable interface {
 	Orphaned() bool
 }
 
-// Shorten frees the space of a file by truncating it step bytes at a time, until one step is left or an error occurs.
-// It syncs at every multiple of syncEvery, because a journaling file system would otherwise batch the steps until its
-// next commit. After each step it calls next, which may block. If next returns false, Shorten stops and returns
-// false.
+// Shorten frees the space of a file by truncating it step bytes at a time, until at most step bytes are left or an
+// error occurs. It syncs at every multiple of syncEvery, because a journaling file system would otherwise delay all the
+// steps until its next journal commit. After each step it calls next, which may block. If next returns false, Shorten
+// stops and returns false.
 func Shorten(file File, step, syncEvery int64, next func() bool) bool {
 	size, err := file.Size()
 	for err == nil && size > step {

@@ -33,8 +33,8 @@ func statFS(f *os.File) (s syscall.Statfs_t) {
 	return s
 }
 
-// onBtrfs reports whether f is on btrfs, directly or under an overlay. An overlay hides the type of the underlying
-// file system, but not its inode count, and btrfs is the disk file system that reports a count of 0.
+// onBtrfs reports whether f is on btrfs, directly or under an overlay. An overlay hides the type of the underlying file
+// system, but not its inode count, which among disk file systems is 0 only on btrfs.
 func onBtrfs(f *os.File) bool {
 	s := statFS(f)
 	return fsType(s.Type) == btrfs || fsType(s.Type) == overlay && s.Files == 0
@@ -73,7 +73,7 @@ func WhyCopied(f *os.File) string {
 	switch shared, err := sharesBlocks(f); {
 	case shared:
 		return "the file shares its blocks with a copy, or with a snapshot of the file system"
-	case err != nil && kind == overlay: // ext4, XFS and btrfs support the query, so this is another file system
+	case err != nil && kind == overlay: // ext4, XFS and btrfs support FS_IOC_FIEMAP, so this is none of them
 		return "the file system below this overlay may copy on write"
 	}
 	return ""

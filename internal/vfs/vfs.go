@@ -103,9 +103,9 @@ var (
 	ErrCrashed = errors.New("crashed")
 )
 
-// IsTransient reports whether the cause of an error may end by itself: a shortage of space or of
-// file descriptors, or a file that somebody has open. The failed operation has changed nothing and
-// may be tried again, unless it was a Sync.
+// IsTransient reports whether the cause of an error may go away without intervention. Such causes are a lack of space,
+// a lack of file descriptors, and a file that is still open. The failed operation has changed nothing and may be
+// retried, unless it was a Sync.
 func IsTransient(err error) bool {
 	return errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoFiles) || errors.Is(err, ErrFileOpen)
 }
