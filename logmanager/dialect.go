@@ -24,7 +24,7 @@ type dialect struct {
 	// groupsInOrder is true if groups are numbered 1, 2, 3, and a segment's opening batch lists them in that order.
 	groupsInOrder bool
 
-	// Earlier releases can't read a log beyond these limits.
+	// Earlier releases can't read a log that exceeds maxSegmentBytes or maxEntries.
 	maxSegmentBytes int64
 	maxEntries      raft.Index // per group, between compactions
 

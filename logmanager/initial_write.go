@@ -8,10 +8,10 @@ import (
 // InitialWrite returns the write that must be applied to a store before a member can start from it, and whether such
 // a write is needed.
 //
-// A new log gets a random number, see [raft.Incarnation], which must be durable before the member first votes or
-// acknowledges an entry. If the store is empty and the group's initial voters are known, their configuration becomes
-// entry 1 of term 0. That entry has the same bytes on every member, so the logs agree on it as if a leader had sent
-// it (§5.3, Log Matching).
+// A new log gets the number random as its incarnation; see [raft.Incarnation]. That number must be durable before the
+// member first votes or acknowledges an entry. If the store is empty and the group's initial voters are known, their
+// configuration becomes entry 1 of term 0. That entry has the same bytes on every member, so the logs agree on it as if
+// a leader had sent it (§5.3, Log Matching).
 func InitialWrite(
 	group raft.GroupID, s *Stored, first raft.Configuration, random uint64,
 ) (w Write, needed bool) {

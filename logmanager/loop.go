@@ -92,9 +92,9 @@ func (s *stream) stopPreparer() {
 	}
 }
 
-// fillPause is the pause between two steps of filling the next segment with zeros, which gives 1 MiB a second. If the
-// log grows faster, it uses the segment partly filled: its writes are then large and gain little from the zeros,
-// which would double the amount written.
+// fillPause is the pause between two steps of filling the next segment with zeros. It limits the filling to 1 MiB a
+// second. A log that grows faster starts to use the segment before it is completely filled. That is acceptable: such a
+// log has large writes, which gain little from the zeros, and complete filling would double the bytes written.
 const fillPause = 500 * time.Millisecond
 
 // probePause is how often the free disk space is measured, since other programs use the disk too. It is also how

@@ -60,13 +60,14 @@ func (o *SegmentOptions) complete() error {
 	return nil
 }
 
-// Segments is the default [Store]: one stream of batches for all groups, in files of fixed size. It
-// needs 16 bytes of memory for each 64 KiB of log, and keeps the configurations.
+// Segments is the default [Store]: one stream of batches for all groups, in files of fixed size. It needs 16 bytes of
+// memory for each 64 KiB of log, and also keeps the configuration entries in memory.
 //
-// Load and Read see the effect of Write.Compact at once. Its space is freed by [Segments.Prepare],
-// in whole segments, when no group needs a segment or any older one.
+// Load and Read see the effect of Write.Compact at once. [Segments.Prepare] later frees the space of the compacted
+// entries, in whole segments. It removes a segment once no group needs that segment or any older one.
 type Segments struct {
-	// all uses version 1 of the format, which does not support Shared.Remove and Shared.Reclaim.
+	// all implements the store. It uses version 1 of the format, which does not support Shared.Remove and
+	// Shared.Reclaim.
 	all Shared
 }
 
@@ -120,8 +121,8 @@ func (s *Segments) Read(
 // records that make a segment obsolete may not be durable yet.
 func (s *Segments) Compact(id raft.GroupID, to raft.Index) { s.all.Compact(id, to) }
 
-// Room implements [BoundedStore]. A record is never split, so it returns the larger one of the
-// space left in the current segment and the space that can follow it, not their sum.
+// Room implements [BoundedStore]. It returns the space left in the current segment, or the space available for the next
+// segment if that is larger. The two are not added, because a record is never split.
 func (s *Segments) Room() int64 { return s.all.room() }
 
 // Close marks the end of the stream, unless a write has failed, and releases the files and the

@@ -6,9 +6,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each segment begins with the state of every group, so the log can begin with any segment before which no group has
-// live entries. Replay then uses each group's last entry at that point as its base. If dialect.cutsByIndex is set, no
-// later record may truncate that entry, because the terms of the entries before it would be unknown.
+// Each segment begins with the state of every group. So any segment can become the log's first, provided that no group
+// has live entries in earlier segments. Replay then takes each group's base from the last entry recorded at the start
+// of that segment. If dialect.cutsByIndex is set, no later record may truncate that entry, because the terms of the
+// entries before it would be unknown.
 
 // barrier forbids the log to begin with a segment whose number is in (after, upTo]. At the start of each such
 // segment, a group's log ended with entries that a record in segment upTo later removed.
@@ -18,7 +19,7 @@ type barrier struct{ after, upTo uint64 }
 type barriers []barrier
 
 // addBarrier adds the barrier, if any, that is needed to remove g's entries after index last. It is called before the
-// record is written to the last segment. The index must not be below g's base.
+// truncation or reset record is written to the last segment. The index must not be below g's base.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return

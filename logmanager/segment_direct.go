@@ -24,8 +24,8 @@ const (
 	maxDirectBytes = 1 << 20
 
 	// The first write to a block also costs a write of file system metadata. When an append of at most smallBlocks
-	// reaches an unwritten block, it also writes aheadBlocks of zeros, which spares the next appends that cost. For
-	// larger appends, the zeros would cost more than they save.
+	// reaches an unwritten block, it also zeroes the next aheadBlocks blocks, so that the following appends need no
+	// metadata write. For larger appends, the zeros would cost more than they save.
 	smallBlocks = 4
 	aheadBlocks = 48
 )

@@ -86,8 +86,8 @@ type segmentMaker struct {
 	version            uint32
 }
 
-// fillBytes is how much of a spare segment is zeroed and synced at once. It bounds how long a concurrent write must
-// wait.
+// fillBytes is how much of a spare segment is zeroed and synced at once. It bounds how long a Write must wait for the
+// spare.
 const fillBytes = 512 << 10
 
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
@@ -101,8 +101,8 @@ func (m *segmentMaker) create(atLeast int64) (*segment, error) {
 	}
 }
 
-// affordableSize returns the size for the next segment. Unless the segment would be very small, it leaves three
-// quarters of the free space for snapshots, which are needed to remove older segments.
+// affordableSize returns the size for the next segment. The size is at most a quarter of the free space, unless that
+// would be very small. The rest is left for snapshots, without which older segments can't be removed.
 func (m *segmentMaker) affordableSize(atLeast int64) int64 {
 	size, free := m.size, m.free()
 	return max(min(size, max(free/4, m.firstSize), max(free, atLeast)), atLeast)

@@ -19,7 +19,7 @@ const (
 // reader collects the entries of one call of Read.
 type reader struct {
 	maxBytes int
-	next, hi raft.Index // the next entry to collect, and the last one
+	next, hi raft.Index // the indexes of the next and the last entry to collect
 	entries  []raft.Entry
 	bytes    int    // the encoded size of the collected entries
 	chunk    []byte // the allocation into which frames are currently copied

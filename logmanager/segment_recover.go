@@ -53,8 +53,8 @@ func (s *stream) recover() error {
 // streamEnd is the end of the stream as found on disk, in the last segment.
 type streamEnd struct {
 	lastAppendAt int64 // the offset at which the last complete append begins
-	// data is the last append, as it was verified. Reading it again would be unsafe: after a failed sync, the kernel
-	// may drop it from the page cache at any moment.
+	// data is the content of the last append, as recovery read and verified it. Reading the append again would be
+	// unsafe: after a failed sync, the kernel may drop it from the page cache at any moment.
 	data []byte
 	// tornEnd is where a trailing incomplete append ends. It equals stream.end if there is no such append.
 	tornEnd int64
@@ -159,8 +159,8 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 //     batches are missing, and that is damage.
 //   - Anything else in a segment that has a successor is damage, because the segment was durable
 //     before the successor got its name.
-//   - In the last segment it is an append that a crash has interrupted, unless a batch of a later
-//     append follows. An append begins only when the one before is durable, so this is damage too.
+//   - Other bytes in the last segment are an append that a crash has interrupted. But they are damage if a batch
+//     of a later append follows, because an append begins only when the previous one is durable.
 //
 // checkEnd returns the offset at which the interrupted append ends. In a reused file, only valid batch headers
 // distinguish that append from old bytes.
@@ -168,7 +168,8 @@ func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err e
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		closed := s.clean && s.end > segmentHead
-		seg.stale = seg.stale && last && !closed // without a clean shutdown, zeros in a reused file may not be durable yet
+		// The zeros in a reused file are known to be durable only after a clean shutdown.
+		seg.stale = seg.stale && last && !closed
 		return torn, err
 	}
 	var h batch

@@ -87,8 +87,8 @@ func (r *retired) release(s *segment) bool {
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
-// remove removes the files of the retired segments. They can only be removed together, so it does nothing while any
-// of them is being read.
+// remove removes the files of the retired segments. The files can only be removed together, so remove does nothing
+// while any of them is being read.
 func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()
@@ -141,8 +141,9 @@ func (r *retired) close() error {
 // removeSegments removes the files of the closed segments in list, which are all segments before the log's new first
 // segment. It may be retried after an error.
 //
-// After a crash, the log must not begin in the middle of list. So the last segment in list is first durably renamed
-// with retiredSuffix, which records that the log begins after it, and is removed last.
+// After a crash, the log must not begin in the middle of list. So removeSegments first renames the last segment in list
+// durably, adding retiredSuffix. That name records that the log begins after this segment. The renamed file is removed
+// last.
 func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {

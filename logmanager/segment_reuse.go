@@ -11,10 +11,11 @@ import (
 // salt.
 //
 // Only the last segment ever has old bytes after its batches. Releases that predate reuse treat those bytes as an
-// interrupted append, and remove them. In any other segment they would count as corruption.
+// interrupted append, and remove them. In any other segment, old bytes would count as corruption.
 
-// reuse turns the closed file of a retired segment into the spare, replacing a spare that is not completely filled.
-// The log therefore takes no more space than without reuse. If reuse returns false, the caller removes the file.
+// reuse turns the closed file of a retired segment into the spare. The file replaces an existing spare unless that is
+// completely filled. There is never a second spare, so reuse takes no extra space. If reuse returns false, the caller
+// removes the file.
 func (p *spares) reuse(old *segment) bool {
 	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false

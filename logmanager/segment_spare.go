@@ -23,7 +23,7 @@ type spares struct {
 	// room is how many bytes can be written after the current segment; see Segments.Room.
 	room atomic.Int64
 	// copyRoom is how many bytes can be written in total on a nearly full copy-on-write file system, where even
-	// overwrites need new space. Otherwise it is math.MaxInt64.
+	// overwrites need new space. In all other cases, copyRoom is math.MaxInt64.
 	copyRoom atomic.Int64
 	reusing  atomic.Bool // direct I/O is in use, so retired files are reused
 
@@ -37,9 +37,9 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure updates the estimate of how much can be written after the current segment: the size of the spare, or half
-// of the free space, since other programs use the disk too. An exhausted quota shows only in a failed write, whose
-// error the caller passes as cause.
+// measure updates the estimate of how much can be written after the current segment. The estimate is the size of the
+// spare or half of the free space, whichever is larger. Only half counts, because other programs use the disk too. The
+// free space does not reveal an exhausted quota, so the caller passes the error of a failed write as cause.
 func (p *spares) measure(cause error) {
 	room := p.maker.free()
 	if room != math.MaxInt64 { // math.MaxInt64 means unknown

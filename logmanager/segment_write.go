@@ -50,8 +50,8 @@ func (s *stream) interrupt(err error) error {
 	return err
 }
 
-// step is the progress of a call of Write: the number of writes added completely and, for the next write, the last
-// part and the number of entries added.
+// step records how far a call of Write has got. The field writes counts the writes that were added completely. For the
+// next write, part is the last part that was added, and entries counts the added entries.
 type step struct {
 	writes  int
 	part    part

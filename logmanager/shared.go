@@ -116,9 +116,9 @@ func (s *Shared) Check() error { return s.check() }
 // electionBytes is the space reserved for each group. It is enough for three elections.
 const electionBytes = 1 << 10
 
-// Room implements [BoundedStore], for all groups together. It excludes two reserves: one that lets every group still
-// elect a leader, and one for the copies that [Shared.Reclaim] makes, which is an eighth of the log but at most one
-// segment.
+// Room implements [BoundedStore], for all groups together. It excludes two reserves. The first lets every group still
+// elect a leader. The second is for the copies that [Shared.Reclaim] makes, and is an eighth of the log, but at most
+// one segment.
 func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
@@ -175,7 +175,7 @@ func (s *Shared) Usage() Usage {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	u := Usage{Groups: len(s.visible), Segments: len(s.readable), Bytes: totalSize(s.readable)}
-	for _, g := range s.visible { // order: a sum
+	for _, g := range s.visible { // order: a sum does not depend on the order of iteration
 		u.LiveBytes += g.durable.bytes()
 	}
 	return u
@@ -203,7 +203,7 @@ func (s *Shared) publish() {
 	for _, g := range s.dirty {
 		switch {
 		case g.removed:
-			delete(s.visible, g.id) // a new group with the same id comes later in s.dirty
+			delete(s.visible, g.id) // if the id was reused, the new group comes later in s.dirty
 		case g.durable.number == 0:
 			s.visible[g.id] = g
 		}

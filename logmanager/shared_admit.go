@@ -49,7 +49,7 @@ type projectedLog struct {
 	err        error // if not nil, all further writes of the group are rejected
 }
 
-// projectLog returns the current state of g, which is nil for a new group.
+// projectLog returns the current state of g. For a new group, g is nil.
 func projectLog(id raft.GroupID, g *sharedGroup) projectedLog {
 	if g == nil {
 		return projectedLog{err: id.Validate()}

@@ -10,9 +10,9 @@ import (
 )
 
 // A batch header names its group, and has its own checksum. If dialect.isolatesDamage is set, a corrupt payload
-// therefore loses only that group's log up to that point. Replay skips the group until a segment's opening batch or a
-// completed move supplies its whole state. If the missing entries turn out to be compacted, moved or covered by a
-// snapshot, nothing is lost.
+// therefore loses only that group's log, up to the corrupt batch. Replay skips the group until a segment's opening
+// batch or a completed move supplies its whole state. If the missing entries turn out to be compacted, moved or covered
+// by a snapshot, nothing is lost.
 //
 // Without isolatesDamage, replay can only skip whole segments at the front of the log; see replayCovered.
 

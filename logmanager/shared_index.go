@@ -15,10 +15,12 @@ type groupLog struct {
 	configurations []raft.Entry
 	damage         error // why the log is lost, or nil if it is intact
 
-	extents       []extent
-	extentBytes   int64  // the total size of the frames in extents
-	added         uint32 // like extentBytes, but it wraps around, and compactions don't reduce it
-	lastExtentEnd uint64 // an entry at or before this position in the stream is added to the last extent
+	extents     []extent
+	extentBytes int64 // the total size of the frames in extents
+	// added counts frame bytes like extentBytes, but it wraps around, and compactions don't reduce it.
+	added uint32
+	// lastExtentEnd is a stream offset. A new entry that is stored at or before it joins the last extent.
+	lastExtentEnd uint64
 }
 
 // firstOf returns the first index of extent n. If n is past the last extent, it returns the log's next index.

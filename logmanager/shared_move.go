@@ -80,7 +80,7 @@ func (m *move) begin(g *sharedGroup, after raft.LogID) {
 	m.copy.reset(after)
 }
 
-// readForMove returns the entries for the next batch of the copy.
+// readForMove returns the entries for the next batch of the move in progress.
 func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
 	g, next := s.move.group, s.move.copy.last.Index+1
 	n := g.extentOf(next)

@@ -4,13 +4,13 @@ import "slices"
 
 // A removed group's data remains in the segments up to the one with its tombstone, and in reused files of retired
 // segments. A purge starts a new segment in a clean file, and then frees all segments up to the tombstone's, in the
-// same way as [Shared.Reclaim] frees any segment. The purge stores no state of its own, because replay finds the
-// removal record for as long as its segment exists.
+// same way as [Shared.Reclaim] frees any segment. The purge stores no state of its own, because after a restart, replay
+// finds the removal record again unless its segment has been freed.
 
 // purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
 	removedIn uint64 // the segment with the latest removal since the last call of Purge
-	requested uint64 // the segment to free once a new segment has been started
+	requested uint64 // the segments up to this one will be freed once a new segment has been started
 	upTo      uint64 // the segments up to this one are being freed
 }
 
@@ -20,7 +20,7 @@ type purge struct {
 // interrupts the purge, call Purge again.
 //
 // Purge does nothing, and returns false, while the files contain a group's corrupt log. Starting a new segment would
-// make that loss permanent, although the files may be readable again after a restart.
+// make the loss of that log permanent, although the files may be readable again after a restart.
 func (s *Shared) Purge() bool {
 	p := &s.purge
 	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }

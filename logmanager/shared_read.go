@@ -45,7 +45,8 @@ const prefetchExtents = 4096
 // prefetch starts to read ahead those entries from lo to hi that were written with direct I/O. They may be scattered,
 // and the disk is much faster if it gets all requests at once.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	var last *segment // the previous request ended in this segment, at offset covered
+	// The previous prefetch ended in segment last, at the offset covered.
+	var last *segment
 	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
 		left.bytes, left.extents = left.bytes-int(l.bytesOf(n)), left.extents-1

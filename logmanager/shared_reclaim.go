@@ -13,10 +13,11 @@ import (
 // whether their groups run or not. Call it after each Write and Remove, now and then while idle,
 // and again while more is true. It costs next to nothing if there is nothing to do.
 //
-// The returned groups, largest first, should take a snapshot and drop their trailing entries. They have entries in
-// the oldest segment, and either they are too large to be worth copying, or the disk is nearly full, or the live
-// entries fill 64 segments. If they take no snapshot, their entries are copied once the log exceeds three times its
-// live entries plus four segments. The caller must not change the slice.
+// The returned groups, largest first, should take a snapshot and drop their trailing entries. They all have entries in
+// the oldest segment. Normally only groups that are too large to be worth copying are returned. Smaller groups may be
+// returned too if the disk is nearly full, or if the live entries fill 64 segments. If a large group takes no snapshot,
+// its entries are copied once the log exceeds three times its live entries plus four segments. The caller must not
+// change the slice.
 //
 // After an error, the store has failed. A lack of space is not an error: the step is postponed.
 func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
@@ -37,16 +38,17 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	return s.plan.snapshot, len(s.plan.moves) > 0, nil
 }
 
-// plan lists the moves and snapshots that are needed to free the oldest segment. Computing it visits all groups, so
-// it is cached until a segment is started or retired, a group loses entries, or the free space halves or doubles.
+// plan lists the moves and snapshots that are needed to free the oldest segment. Computing it visits all groups, so it
+// is cached. The plan is recomputed when a segment is started or retired, when a group loses entries, and when the free
+// space halves or doubles.
 type plan struct {
 	valid    bool
 	room     int64 // the space available for moves when the plan was made
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the last segment written for a caller, rather than for a move. Only older segments are freed, so
-	// that moves don't keep copying their own copies. atHorizon is true if the plan omits moves for that reason.
+	// horizon is the number of the last segment that received a write other than a move. Only older segments are freed,
+	// so that moves don't keep copying their own copies. atHorizon is true if the plan omits moves for that reason.
 	horizon   uint64
 	atHorizon bool
 }
@@ -54,8 +56,8 @@ type plan struct {
 const (
 	// moveOverhead is the most that a move writes in addition to the entries.
 	moveOverhead = 300
-	// crowdedSegments is the amount of live entries, in segments, above which groups are asked to snapshot early.
-	// With thousands of groups, the per-group thresholds alone would allow a log that takes an hour to open.
+	// crowdedSegments is how many segments the live entries may fill before groups are asked to snapshot early. With
+	// thousands of groups, the per-group thresholds alone would allow a log that takes an hour to open.
 	crowdedSegments = 64
 )
 

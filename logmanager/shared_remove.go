@@ -100,7 +100,7 @@ func (t *tombstones) drop(id raft.GroupID) {
 	}
 	delete(t.notes, id)
 	t.bytes -= removeBytes(id, note)
-	copy(t.order[1:], t.order[:slices.Index(t.order, id)]) // copies nothing if id is the oldest
+	copy(t.order[1:], t.order[:slices.Index(t.order, id)]) // copies nothing if id has the oldest tombstone
 	t.order, t.dirty = t.order[1:], append(t.dirty, id)
 }
 

@@ -26,7 +26,7 @@ type sharedBatch struct {
 	*Shared
 	number  uint32
 	g       *sharedGroup // nil if the group is not declared yet, or if the batch belongs to no group
-	at      int64        // offset of the record
+	at      int64        // the offset of the current record
 	opens   bool         // the batch is the first of its segment
 	listed  int          // the number of groups listed so far, if opens is true
 	extends bool         // an earlier record of the batch was an entry
@@ -185,8 +185,8 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	return g.idAt(base.Index) == base
 }
 
-// resume reports whether a recorded state matches g's replayed state. If replay has skipped records of g, resume
-// first adopts the recorded state, with an empty log.
+// resume reports whether the recorded state, said, matches g's replayed state. If replay has skipped records of g,
+// resume first sets g to the recorded state, with an empty log.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard
@@ -215,7 +215,8 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	case b.copying:
 		return kind == recordState && b.closeMove(body)
 	case kind == recordMove || kind == recordMoveMore:
-		// The start of a copy may be missing, if those entries were compacted later and their segment was removed.
+		// A recordMoveMore may be the first record of its move that replay sees. That happens if the entries copied
+		// earlier have been compacted since, and their segment has been removed.
 		if b.copying = true; kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
@@ -227,7 +228,7 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	case b.extends && b.dialect.cutsByIndex: // a removal never follows entries in a batch; see reserveRemoval
+	case b.extends && b.dialect.cutsByIndex: // no truncation or reset follows entries in a batch; see reserveRemoval
 		return false
 	case kind == recordReset:
 		return isID && b.reset(id)

@@ -181,13 +181,13 @@ func (s *Shared) addOpening() {
 	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
 }
 
-// change calls add to buffer records that belong to no [Write], and makes them durable. After [ErrAgain], the records
-// stay in the buffer for the next flush.
+// change makes records durable that belong to no [Write]. The function add must append them to the buffer. After
+// [ErrAgain], the records stay in the buffer for the next flush.
 func (s *Shared) change(add func() error) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = errUnfinished // remains set after a panic
+	s.failed = errUnfinished // s.failed keeps this value if the code below panics
 	err := s.flush()
 	if err == nil {
 		err = add()

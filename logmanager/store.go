@@ -47,8 +47,8 @@ type BoundedStore interface {
 	Compact(group raft.GroupID, to raft.Index)
 }
 
-// CheckedStore is a [Store] that can check whether a restart would find its files. Successful writes don't prove
-// that, because an open file remains usable after it is removed.
+// CheckedStore is a [Store] that can check whether a restart would find its files. Successful writes don't prove that
+// the files exist, because an open file remains usable after it is removed.
 type CheckedStore interface {
 	Store
 	// Check returns an error if the files were removed, moved or replaced. Only the goroutine that
@@ -56,8 +56,8 @@ type CheckedStore interface {
 	Check() error
 }
 
-// CompactAhead executes the compactions of writes that are queued behind a write that ran out of space, because they
-// may free that space. They affect only durable entries, so it is safe to execute them out of order.
+// CompactAhead executes the compactions in queued, the writes that wait behind a write that ran out of space. The
+// compactions may free the missing space. They affect only durable entries, so it is safe to execute them out of order.
 func CompactAhead(s BoundedStore, queued []Write) {
 	for i := range queued {
 		if to := queued[i].Compact; to > 0 {

@@ -128,7 +128,8 @@ func (s *stream) close() error {
 	}
 	var err error
 	if s.failed == nil {
-		err = s.clearStale() // before the close record, which then proves that the zeros are durable
+		// Zero a reused file's old bytes first, so that the close record proves that the zeros are durable.
+		err = s.clearStale()
 	}
 	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {
 		err = errors.Join(err, s.writeClose())

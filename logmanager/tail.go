@@ -125,9 +125,9 @@ func (t *Tail) Durable() raft.Index { return t.durable }
 // HardState returns the current term and vote, durable or not.
 func (t *Tail) HardState() raft.HardState { return t.hard }
 
-// Configuration returns the newest configuration in the log, committed or not: the one in force
-// (§6). If there is none it returns the zero configuration, and the member waits to be added. The
-// caller must not change it. The pointer is valid until the next Append or Truncate.
+// Configuration returns the newest configuration in the log, which is in effect whether or not it is committed (§6). If
+// there is none, it returns the zero configuration, and the member waits to be added. The caller must not change the
+// result. The pointer is valid until the next Append or Truncate.
 func (t *Tail) Configuration() *raft.Configuration {
 	if n := len(t.configurations); n > 0 {
 		return &t.configurations[n-1]
@@ -149,8 +149,9 @@ func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	return t.runs.termAt(i), true
 }
 
-// NewestWithin returns the last entry at or before i whose term is at most term. A log that has that term at i can't
-// match this log after the returned entry, so a search for the match can skip whole terms (§5.3, last paragraph).
+// NewestWithin returns the last entry at or before i whose term is at most term. If another log has that term at index
+// i, it can't match this log anywhere after the returned entry. So the search for the last matching entry can skip
+// whole terms (§5.3, last paragraph).
 func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	i = min(i, t.last.Index)
 	if i <= t.base.Index {

@@ -49,8 +49,8 @@ func (s *sizeIndex) compact(i raft.Index) {
 	s.marks = append([]SizeMark(nil), s.marks[n:]...)
 }
 
-// Trailing returns the highest index such that the entries after it, up to i, take roughly bytes or more. It returns
-// 0 if all known entries together are smaller.
+// Trailing returns the highest index n for which the entries from n+1 to i take roughly the given number of bytes, or
+// more. It returns 0 if all known entries together take less.
 func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })

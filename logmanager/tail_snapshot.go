@@ -5,9 +5,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Reset replaces all entries by a snapshot; the next entry follows it. The snapshot must already be
-// durable. So after a crash at any moment there is either the new log, or the old one and a
-// snapshot to which NewTail resets it.
+// Reset replaces all entries by a snapshot, so that the log continues after the snapshot's last entry. The snapshot
+// must already be durable. A crash then leaves either the new log, or the old log and the snapshot. In the second case,
+// NewTail repeats the reset.
 func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	invariant.Check(snapshot.Last.Index >= t.base.Index, "a reset never moves the log back",
 		uint64(snapshot.Last.Index), uint64(t.base.Index))
@@ -26,8 +26,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	}
 }
 
-// SetConfiguration adds the configuration of a snapshot, for the case that the configuration before the log's first
-// entry was unknown. Later configurations in the log stay in force.
+// SetConfiguration adds a snapshot's configuration. It is needed if the configuration before the log's first entry was
+// unknown. Later configurations in the log stay in effect.
 func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	later := t.configurations
 	for len(later) > 0 && later[0].Index <= snapshot.Index {
@@ -58,8 +58,8 @@ func (t *Tail) Compact(to raft.Index) {
 	t.compact, t.pending = to, true
 }
 
-// ConfigurationAt returns the configuration in force at index i, which must not be before the
-// newest snapshot's configuration.
+// ConfigurationAt returns the configuration in effect at index i. The index must not be lower than that of the newest
+// snapshot's configuration.
 func (t *Tail) ConfigurationAt(i raft.Index) *raft.Configuration {
 	for n := len(t.configurations) - 1; n >= 0; n-- {
 		if t.configurations[n].Index <= i {

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Seq returns the number of the write that a response made now must wait for. Once Written is called with that
-// number, the current log and hard state are durable.
+// Seq returns the number of the write that makes the current log and hard state durable. A response that is created now
+// must wait until Written has been called with that number.
 func (t *Tail) Seq() uint64 {
 	if t.pending {
 		return t.seq
@@ -84,8 +84,8 @@ func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 	return t.entries[from:n:n]
 }
 
-// Release drops the oldest durable entries from memory while the cache exceeds its size. Entries after keep will be
-// needed soon, so they stay until the cache exceeds twice its size.
+// Release drops the oldest durable entries from memory while the cache exceeds its size limit. Entries after keep will
+// be needed soon, so they stay until the cache exceeds twice that limit.
 func (t *Tail) Release(keep raft.Index) {
 	n, bytes := 0, t.bytes
 	first := t.FirstInMemory()

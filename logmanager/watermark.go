@@ -144,9 +144,10 @@ func (s *stream) raiseMark() error {
 // batchesPerBlock is an upper bound on the number of batches in a block of 4 KiB.
 const batchesPerBlock = 4096 / batchHead
 
-// raiseMarkIfIdle raises the watermark if the log has written little or nothing since the last call. A small append
-// shares its disk block with the later appends that prove it was complete, so corruption of that block would look
-// like an interrupted append. A busy log skips the extra sync, because its last block has only recent appends.
+// raiseMarkIfIdle raises the watermark if the log has written little or nothing since the last call. Without the
+// watermark, only later appends prove that an append was complete. Small appends share a disk block, so corruption of
+// that block would destroy this proof, and look like an interrupted append. A busy log skips the extra sync, because
+// its last block has only recent appends.
 func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.durableAtProbe

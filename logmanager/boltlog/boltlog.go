@@ -29,7 +29,7 @@ import (
 const (
 	version = 2
 
-	// deleteAtOnce is the most compacted entries that one write deletes, unless disk space is low.
+	// deleteAtOnce limits how many compacted entries one write deletes, unless disk space is low.
 	deleteAtOnce = 10_000
 
 	// newFile is the id of the last transaction in a file that bbolt has just created.
@@ -54,7 +54,7 @@ type Options struct {
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
 	file
-	files   vfs.FS       // for the file's directory
+	files   vfs.FS       // the file system, used for operations on the file's directory
 	largest atomic.Int64 // size of the largest frame that was loaded or written
 
 	// The fields below belong to the goroutine that writes.

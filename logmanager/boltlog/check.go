@@ -11,9 +11,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bbolt's pages have no checksums, and bbolt trusts a corrupt page. It may then fall back to an older state of the
-// whole file, reuse pages that are not free, or access memory outside the file, which recover can't catch. So the
-// structure of the file is checked before bbolt opens it. The content has its own checksums; see [record].
+// bbolt's pages have no checksums, and bbolt trusts a corrupt page. bbolt may then fall back to an older state of the
+// whole file, or reuse pages that are not free. It may also access memory outside the file, a failure that recover
+// can't catch. So the structure of the file is checked before bbolt opens it. The content has its own checksums; see
+// [record].
 
 // The layout of bbolt's pages. Numbers are in the byte order of the machine.
 const (
@@ -76,9 +77,9 @@ func damage(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", raft.ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// newestMeta returns the newer one of the two meta pages. Each transaction writes one of them, in a
-// single sector, so both are valid at any time, also after a crash. With a damaged one, bbolt would
-// silently continue with the other, and lose the last transaction.
+// newestMeta returns the newer one of the two meta pages. Each transaction writes one of them, in a single sector, so
+// both are valid at any time, also after a crash. A damaged meta page is an error here, because bbolt would silently
+// use the other page, and could lose the last transaction.
 func (c *checker) newestMeta(size int64) ([]byte, error) {
 	var metas [2][]byte
 	c.pageSize = 0

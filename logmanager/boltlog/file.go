@@ -63,8 +63,8 @@ func (s *file) guard(do func() error) (err error) {
 	return do()
 }
 
-// close releases the file and its lock. After a panic bbolt can't do that, and its memory map stays
-// until the process ends.
+// close releases the file and its lock. After a panic, bbolt can't be closed, so close releases the file directly, and
+// bbolt's memory map stays until the process ends.
 func (s *file) close() error {
 	var err error
 	if !s.panicked.Load() {

@@ -79,7 +79,7 @@ func recordOfVersion1(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 		index := raft.Index(binary.BigEndian.Uint64(k))
 		r.first, r.sum = min(r.first, index), r.sum+frameSum(v)
 		if index <= r.base.Index {
-			return nil // compacted, and not deleted yet
+			return nil // the entry is compacted, but has not been deleted yet
 		}
 		e, err := decode(group, index, k, v)
 		r.last = e.ID()

@@ -84,8 +84,8 @@ func (s *Store) refill() error {
 	return err
 }
 
-// deletions returns how many compacted entries a write may delete. There is no limit on a nearly full disk, where no
-// later write may succeed to delete the rest.
+// deletions returns how many compacted entries a write may delete. There is no limit on a nearly full disk, because the
+// later writes that would delete the rest might all fail.
 func (s *Store) deletions() int {
 	if s.full || s.Room() < lowRoom {
 		return math.MaxInt
@@ -107,7 +107,7 @@ func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 }
 
 // compactWithin executes the compactions of a batch that failed for lack of space. It stops at the first reset or
-// truncation, after which an index in the batch may refer to a different entry than in the file.
+// truncation. From there on, the batch and the file may have different entries at the same index.
 func (s *Store) compactWithin(batch []logmanager.Write) {
 	for _, w := range batch {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {
