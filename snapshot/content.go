@@ -70,7 +70,7 @@ func newChunkWriter(files vfs.FS, name string) (*chunkWriter, error) {
 	return &chunkWriter{file: file, sum: newDigest()}, nil
 }
 
-// add appends a chunk, or a piece of a chunk. Only the last one in the file may be short.
+// add appends a chunk, or a piece of a chunk. Only the file's last chunk or piece may be smaller than the usual size.
 func (o *chunkWriter) add(chunk []byte) error {
 	return writeChunk(o.file, chunk, o.sum.size, o.sum)
 }

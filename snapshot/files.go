@@ -179,7 +179,7 @@ func (f *Files) load(last raft.LogID, name string) (*manifest, error) {
 		if err = errors.Join(err, file.Close()); err != nil {
 			return nil, failed("get the size of "+name, err)
 		}
-		if size < m.files[i].Size { // a linked file may be longer: its owner may append to it
+		if size < m.files[i].Size { // a hard-linked file may be longer, because the state machine may append to it
 			return nil, corrupt(name, size, fmt.Sprintf("the file ends here, it should have %d bytes",
 				m.files[i].Size))
 		}

@@ -11,7 +11,7 @@ const (
 	// freeBytes is how much of a large file is freed at a time. The file system may discard (trim) the freed blocks,
 	// which blocks the log's syncs.
 	freeBytes = 1 << 20
-	// largeBytes is the size above which a file is freed in steps, and how much is freed between two
+	// largeBytes is the size above which a file is freed in steps. It is also how many bytes are freed between two
 	// syncs.
 	largeBytes = 8 << 20
 	// maxFreeing limits how many large files are kept open to be freed in steps. Further files are freed at once.
@@ -42,7 +42,7 @@ func (f *Files) openLarge(list []vfs.Orphanable, snap *published) []vfs.Orphanab
 	}
 	file, err := f.files.Open(path.Join(f.dir, snap.name, contentName(0)))
 	if err != nil {
-		return list // the file may be read-only
+		return list // for instance a read-only file, which is then freed at once
 	}
 	if o, ok := file.(vfs.Orphanable); ok {
 		return append(list, o)

@@ -10,10 +10,10 @@ import (
 	"github.com/jraft-go/jraft/internal/format"
 )
 
-// HoldExport returns the backup in r, marked so that a group which gets it is held: the group serves commands and
-// queries, but rings no alarm, delivers no event and runs no background work until typed.Release. Pass the result to
-// node.Import or node.Node.Restore to look at a backup without side effects. A program whose release of this library
-// can't hold a group refuses the result.
+// HoldExport returns the backup in r, marked as held. A group that is restored from such a backup serves commands and
+// queries. But it runs no alarms, delivers no events and does no background work until typed.Release is called. Pass
+// the result to node.Import or node.Node.Restore to look at a backup without side effects. A program whose release of
+// this library can't hold a group refuses the result.
 //
 // The error wraps [errors.ErrUnsupported] if the backup is not of a typed.App. HoldExport reads r as [RenameExport]
 // does.
@@ -34,8 +34,8 @@ func HoldExport(r io.Reader) (io.Reader, error) {
 	case flags&format.TypedHeld != 0:
 		return io.MultiReader(bytes.NewReader(m.exportHead()), r), nil
 	}
-	// The checksums of the stream come before it, so setting a flag there would take two passes. Instead the stream
-	// becomes a file, and a new stream that is only a head points to it.
+	// In a backup, the stream's checksums precede the stream, so setting a flag in the stream would take two passes.
+	// Instead, turn the stream into a file, and add a new stream that consists only of a head with the flags.
 	stream := append([]byte(format.TypedMagic), format.TypedVersion, format.TypedHeld|format.TypedInFile)
 	sum := newDigest()
 	sum.add(stream)

@@ -22,7 +22,7 @@ type installation struct {
 	meta      raft.SnapshotMeta
 	published bool
 
-	manifestBytes []byte // received so far
+	manifestBytes []byte // the part of the encoded manifest received so far
 	manifestSize  int64  // 0 until the first reply arrives
 	manifest      *manifest
 
@@ -31,8 +31,8 @@ type installation struct {
 	incomplete int          // the number of files with missing chunks
 	bytes      atomic.Int64 // how much of the content is stored locally
 
-	inFlight   map[chunkID]bool // requested and not answered
-	retries    []chunkID        // to be requested again
+	inFlight   map[chunkID]bool // the chunks that have been requested, and not received yet
+	retries    []chunkID        // the chunks that must be requested again
 	file       int              // file and chunk are where the search for the next missing chunk resumes
 	chunk      int
 	badReplies int

@@ -221,7 +221,7 @@ func listLength(raw []byte) int {
 	return math.MaxInt
 }
 
-// validate checks everything that other code relies on.
+// validate checks that the manifest is consistent and within its limits. Other code relies on these checks.
 func (m *manifest) validate(sizeOfChunks uint32) error {
 	switch {
 	case m.last.Index == 0 || m.configuration.Index > m.last.Index || m.last.Index >= maxNumber ||

@@ -97,8 +97,8 @@ type source struct {
 	published bool   // the file belongs to a published snapshot
 }
 
-// reuse takes over the intact chunks of from. It calls count with the size of each chunk, and with negative sizes if
-// it has to start over.
+// reuse links or copies the intact chunks of the file from into p. It calls count with the size of each chunk. If it
+// has to start over, it undoes those calls by passing negative sizes.
 //
 // Chunks that don't come from a published snapshot are written again, because their sync may have failed. The page
 // cache would then show data that the disk does not have, and the next sync of the same pages would report success.
@@ -151,9 +151,10 @@ func (p *partialFile) link(from string) bool {
 	return (err == nil || errors.Is(err, fs.ErrNotExist)) && p.files.Link(from, p.path) == nil
 }
 
-// rewrite writes the intact chunks of in again, and returns the path of the file that it wrote. If in is p's own file
-// and is still short, it rewrites them in place, which takes no space. Otherwise it writes a new file. That includes
-// p's own file at full size, which may be a hard link into a published snapshot.
+// rewrite writes the intact chunks of the reader in again, and returns the path of the file that it wrote. If in reads
+// p's own file, and that file is below its full size, the chunks are rewritten in place, which takes no space. In all
+// other cases rewrite creates a new file. Even p's own file must not be modified at full size, because it may be a hard
+// link into a published snapshot.
 func (p *partialFile) rewrite(
 	in *chunkReader, size int64, count func(bytes int),
 ) (written string, err error) {
@@ -161,7 +162,7 @@ func (p *partialFile) rewrite(
 	if in.path == p.path && size < p.Size {
 		written = p.path
 		if out, err = p.files.Open(p.path); err == nil {
-			err = out.Truncate(size) // set the size again, because it may not be durable either
+			err = out.Truncate(size) // set the size again, because like the chunks it may not be durable
 		}
 	} else {
 		written = path.Join(path.Dir(p.path), copyName)
@@ -214,7 +215,7 @@ func (p *partialFile) scan(
 	return nil
 }
 
-// reset starts over with an empty file.
+// reset marks all chunks as missing, and calls count with the negated size of each chunk that p had.
 func (p *partialFile) reset(count func(bytes int)) {
 	for i, have := range p.have {
 		if have {

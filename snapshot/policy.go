@@ -2,28 +2,29 @@ package snapshot
 
 import "time"
 
-// Policy says when a member takes a snapshot by itself, and how much it keeps. A snapshot is due
-// when the first threshold is reached. Each threshold is varied at random by up to a quarter, so
-// that the members don't take theirs at the same time.
+// Policy says when a member takes a snapshot by itself, and how much it keeps. A snapshot is due as soon as any of the
+// thresholds Bytes, Entries and Every is reached. Each threshold is varied at random by up to a quarter, so that the
+// members don't take their snapshots at the same time.
 //
-// To take snapshots only on request, with Node.Snapshot of package node, set Bytes to -1. A member
-// whose disk is full still takes one, because that frees space in the log. Installing the leader's
-// snapshot is not affected.
+// To take snapshots only on request, with Node.Snapshot of package node, set Bytes to -1. A member whose disk is full
+// still takes a snapshot, because that frees space in the log. Installing the leader's snapshot is not affected.
 type Policy struct {
-	// Bytes is the size of the entries applied since the last snapshot. By default it is the size of that snapshot,
-	// but at least 64 MiB, so that snapshots write about as much as the log does, however large the state is. With an
-	// fsm.Durable state machine the default is always 64 MiB. A negative value disables this threshold.
+	// Bytes makes a snapshot due when the entries applied since the last snapshot reach this size. The default is the
+	// size of the last snapshot, but at least 64 MiB, so that snapshots write about as much as the log does, however
+	// large the state is. With an fsm.Durable state machine the default is always 64 MiB. A negative value disables
+	// this threshold.
 	Bytes int64
-	// Entries is the number of entries applied since the last snapshot. Zero disables this threshold.
+	// Entries makes a snapshot due when this many entries have been applied since the last snapshot. Zero disables this
+	// threshold.
 	Entries int
-	// Every is the time since the last snapshot, if anything was applied. By default it is 10 minutes,
-	// or 4 seconds for each MiB of that snapshot if that is longer, so that a quiet group can be read
-	// and exported without a quorum. If Bytes is negative there is no default.
+	// Every makes a snapshot due this long after the last snapshot, if anything has been applied since. A recent
+	// snapshot lets a quiet group be read and exported without a quorum. The default is 10 minutes, or 4 seconds for
+	// each MiB of the last snapshot if that is longer. If Bytes is negative, there is no default.
 	Every time.Duration
 
-	// Keep is how many snapshots are kept. The default is 2. The log reaches back to the oldest of them, so that the
-	// member can fall back to it if a newer snapshot is damaged. This part of the log is limited to four times
-	// TrailingBytes, or four times the newest snapshot if that is larger.
+	// Keep is how many snapshots are kept. The default is 2. The log reaches back to the oldest kept snapshot, so that
+	// the member can fall back to that snapshot if a newer one is damaged. This part of the log is limited to four
+	// times TrailingBytes, or four times the newest snapshot if that is larger.
 	Keep int
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a follower that is
 	// slightly behind needs no snapshot. The default is 10,000. A negative value keeps no such entries.
@@ -31,13 +32,13 @@ type Policy struct {
 	// TrailingBytes roughly bounds the size of the trailing entries. The default is 64 MiB. A negative value removes
 	// the bound.
 	TrailingBytes int64
-	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that they can
-	// continue from the log afterwards. A follower that takes longer must install the next snapshot, and the leader
-	// logs a warning: then raise CatchUpBytes or BytesPerSecond. The default is 1 GiB, or the size of the snapshot if
-	// that is larger. A negative value removes the bound.
+	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that they can continue
+	// from the log afterwards. If the log exceeds the bound during an installation, the follower must install the next
+	// snapshot too, and the leader logs a warning. In that case, raise CatchUpBytes or BytesPerSecond. The default is 1
+	// GiB, or the size of the snapshot if that is larger. A negative value removes the bound.
 	//
-	// In a Host it also bounds the entries that can't be compacted because the state machine does not apply them or
-	// does not save its snapshot. Beyond the bound, the member acts as if its disk were full.
+	// In a Host, CatchUpBytes also bounds the entries that can't be compacted because the state machine does not apply
+	// them or does not save its snapshot. Beyond the bound, the member acts as if its disk were full.
 	CatchUpBytes int64
 	// BytesPerSecond limits how fast snapshots are sent and received, so that an installation does not delay the
 	// leader's writes. The default is 16 MiB. A negative value removes the limit.

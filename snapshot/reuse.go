@@ -109,7 +109,9 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 type contentID struct {
 	size   int64
 	sha256 string
-	stream bool // streams are truncated on removal, so they must never be links to an application's file
+	// stream keeps a snapshot's stream from matching a file with the same content. Streams are truncated on removal, so
+	// they must never be links to an application's file.
+	stream bool
 }
 
 func (f *fileInfo) contentID() contentID {

@@ -66,8 +66,8 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	if err := s.store.checkOwner(m); err != nil {
 		return 0, err
 	}
-	// A restore stores the backup twice: this copy, and the one assembled from log entries. The log itself is not
-	// counted, because it may be on another disk.
+	// A restore needs space for two copies of the backup: the staged copy, and the copy that is assembled from log
+	// entries. The log itself is not counted, because it may be on another disk.
 	size := m.meta().Bytes
 	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
 		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+

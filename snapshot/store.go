@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// chunkBytes is the size of the chunks in which a file is verified and installed. The last one of a
-// file may be smaller.
+// chunkBytes is the size of the chunks in which a file is verified and installed. The last chunk of a file may be
+// smaller.
 const chunkBytes = 1 << 20
 
 // MaxReplyBytes bounds the replies of [Store].Serve.
@@ -53,7 +53,7 @@ type Store interface {
 	// exist, the reply says so; an error means that the request is invalid.
 	Serve(now time.Duration, request, into []byte) (reply []byte, err error)
 
-	// Export writes a whole snapshot, verified, as one stream: a backup.
+	// Export verifies a whole snapshot, and writes it to w as a single stream, which serves as a backup.
 	Export(w io.Writer, last raft.LogID) error
 	// Stage creates an empty temporary copy of a backup, from which the state can be restored once the copy is
 	// complete. The copy is not one of the store's snapshots.
