@@ -355,8 +355,8 @@ func decodeProposeReply(r *reader) *message.ProposeReply {
 	return p
 }
 
-// reader reads numbers from the front of b. Once one is missing or out of range, bad is set and all
-// further results are zero or empty.
+// reader reads numbers from the front of b. Once a number is missing or out of range, bad is set and all further
+// results are zero or empty.
 type reader struct {
 	b   []byte
 	bad bool

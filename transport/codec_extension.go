@@ -15,8 +15,9 @@ import (
 // are added at the end of a list. A receiver ignores numbers that it does not know, and treats missing numbers as 0.
 //
 // Receivers of revision 0 ignore unknown keys, so a msgpack body always carries the extension, under its first key.
-// They reject a longer binary body, so a binary body is extended only once the receiver has announced that it
-// understands extensions. Until then, the sender sets flagExtensible to announce that it understands them itself.
+// Such receivers reject a binary body with extra bytes, so a binary body is extended only once the receiver has
+// announced that it understands extensions. Until then, the sender sets flagExtensible to announce that it understands
+// extensions itself.
 const (
 	flagExtensible = 128 // set in the flags of an AppendEntries, a Heartbeat, or their replies
 

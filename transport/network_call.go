@@ -73,9 +73,8 @@ func (e *endpoint) call(ctx context.Context, addr string, wire, buffer []byte) (
 	return reply, nil
 }
 
-// travel waits as long as a request or reply takes on a route, and returns the endpoint that it
-// reaches. When the request is dropped by chance, it returns only when ctx ends; a cut link or a
-// partition is an error at once.
+// travel waits as long as a request or reply takes on a route, and returns the endpoint at the route's end. If
+// Link.Drop drops the request, travel blocks until ctx ends. A cut link or a partition makes it fail at once.
 func (n *Network) travel(ctx context.Context, r route) (*endpoint, error) {
 	if _, open := n.open(r); !open {
 		return nil, ErrUnreachable

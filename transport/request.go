@@ -136,9 +136,9 @@ func DecodeRequest(b []byte) (Request, error) {
 // Serve passes a request to the handler of the receiving member, and passes the reply to send. It returns the errors
 // described at [Transport].Call, or the error from send.
 //
-// The request counts against [MaxConcurrentRequests] until send returns, so send must wait, for a
-// limited time, until the peer has the reply. It must make sure that release is called when the
-// transport no longer refers to the reply, which may be after send has returned.
+// The request counts against [MaxConcurrentRequests] until send returns, so send must wait, for a limited time, until
+// the peer has the reply. send must also make sure that release is called when the transport no longer refers to the
+// reply, which may be after send has returned.
 func (r *Registry) Serve(ctx context.Context, req *Request,
 	send func(reply []byte, release func()) error) error {
 	reg, err := r.receiver(req)

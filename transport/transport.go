@@ -65,9 +65,9 @@ type Member struct {
 // Handler receives the messages for one member. It may also implement [Server], [BreakWatcher],
 // [ResetWatcher] and [ProgressWatcher].
 //
-// Receive must not block. It may keep the messages, but not the slice, and is called concurrently.
-// The messages decoded without error, and their cluster, group and receiver are the member's own;
-// nothing else about them has been checked.
+// Receive must not block. It may keep the messages, but not the slice, and is called concurrently. The transport has
+// decoded the messages, and has checked that their cluster, group and receiver match the member. Nothing else about
+// them has been checked.
 type Handler interface {
 	Receive(msgs []raft.Message)
 }
@@ -78,10 +78,10 @@ type Handler interface {
 // each kind. It must return soon after ctx ends, which happens when the caller gives up, when the
 // member is unregistered and when the transport is closed. It must not keep the request.
 //
-// The reply may have up to [Transport].MaxMessageBytes and must not change until the transport
-// calls release, if that is not nil. The transport calls it at most once, from any goroutine, also
-// after Unregister; it may never call it for a small reply or a broken connection. An error reaches
-// the caller as text, wrapped in [ErrServe].
+// The reply may have up to [Transport].MaxMessageBytes. If release is not nil, the reply must not change until the
+// transport calls release. The transport calls release at most once, from any goroutine, and possibly after Unregister.
+// It may omit the call if the reply is small or the connection breaks. An error reaches the caller as text, wrapped in
+// [ErrServe].
 type Server interface {
 	Serve(ctx context.Context, r *Request) (reply []byte, release func(), err error)
 }

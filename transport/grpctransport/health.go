@@ -65,7 +65,7 @@ func (t *Transport) readInTime(ctx context.Context, v any, read func(any) error)
 	return err
 }
 
-// timedStream is a stream whose requests have to arrive in time.
+// timedStream is a stream whose connection is closed if a request takes longer than Times.Request to arrive.
 type timedStream struct {
 	grpc.ServerStream
 	t *Transport

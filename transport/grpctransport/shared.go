@@ -40,9 +40,9 @@ func WithServer(s *grpc.Server) Option {
 // largest message, and flow control windows of 8 MiB. maxMessageBytes is the value of
 // [WithMaxMessageBytes].
 //
-// They also apply to the application's services, and limit headers to 16 KiB. Connections without a
-// stream are closed after two minutes, and dead ones after 15 seconds. Options that follow these
-// replace them. Registered codecs work, but don't force one on the whole server.
+// The options also apply to the application's services, and limit headers to 16 KiB. Connections without a stream are
+// closed after two minutes, and dead connections after 15 seconds. To override an option, pass your own after these.
+// You may register other codecs, but don't force a codec on the whole server.
 func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
 	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
 }

@@ -3,8 +3,8 @@ package grpctransport
 // Stats is a copy of a transport's counters.
 type Stats struct {
 	Peers map[string]PeerStats // by address
-	// Refused counts streams and calls of peers that were refused because of another cluster, another
-	// wire version, or a certificate that does not name a member.
+	// Refused counts the incoming streams and calls that were refused. The peer belonged to another cluster, used
+	// another wire version, or had a certificate that names no member.
 	Refused uint64
 	// BadConnections counts incoming connections that were closed because of what they sent: not gRPC,
 	// a failed TLS handshake, or too much without a complete message. Look for another program that
@@ -26,13 +26,14 @@ type PeerStats struct {
 	Sent, SentBytes uint64
 	// Received messages were passed to a member.
 	Received, ReceivedBytes uint64
-	// Dropped messages were not sent: the queue was full, the peer unreachable, or the message too
-	// large.
+	// Dropped counts the messages that were not sent, because the queue was full, the peer was unreachable, or the
+	// message was too large.
 	Dropped uint64
 	// TooLarge is how many of Dropped were larger than [WithMaxMessageBytes].
 	TooLarge uint64
-	// Refused messages were received but malformed, of a kind that only a later release knows, from a
-	// sender that the certificate does not name, or for a member that this process does not run.
+	// Refused counts the received messages that were discarded. That happens to a malformed message, and to a kind of
+	// message that only a later release knows. It also happens if the certificate does not name the sender, or if this
+	// process does not run the receiver.
 	Refused uint64
 	// Failures counts failed attempts to connect, and streams that broke.
 	Failures uint64

@@ -61,7 +61,9 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 		t.mesh.Spawn(t.listen)
 	} else {
 		t.listener = sharedListener{listener, sync.OnceFunc(func() { t.mesh.Spawn(t.leaveServer) })}
-		go t.listen() // not Spawn: Serve waits for the application's calls during GracefulStop, and Close must not
+		// Don't use Spawn, because Close would then wait for Serve. During GracefulStop, Serve waits for the
+		// application's calls.
+		go t.listen()
 	}
 	return t, nil
 }

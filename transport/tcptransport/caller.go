@@ -28,7 +28,7 @@ type caller struct {
 	calls map[uint32]*call
 }
 
-// call is a call in progress. Its reply is written only while the call is in caller.calls.
+// call is a call in progress. The field reply is written only while the call is in caller.calls.
 type call struct {
 	reply []byte
 	done  chan error // capacity 1

@@ -34,11 +34,11 @@ func WithCluster(id string) Option {
 	return shared(mesh.WithCluster(id))
 }
 
-// WithTLS makes peers authenticate each other by certificates. Each process needs a certificate for
-// servers and clients, with a URI name "raft://<cluster>/<peer id>" for each of its members;
-// [WithIdentity] is for other names. The transport refuses everybody else, and messages from
-// members that the certificate does not name. Both configurations are copied. The server's always
-// requires and verifies client certificates.
+// WithTLS makes peers authenticate each other by certificates. Each process needs a certificate that is valid for both
+// server and client use. It must have a URI name "raft://<cluster>/<peer id>" for each member of the process. To use
+// other names, see [WithIdentity]. The transport refuses peers without such a certificate, and drops messages from
+// members that the certificate does not name. Both configurations are copied. The server configuration always requires
+// and verifies client certificates.
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
@@ -51,9 +51,9 @@ func WithTLS(server, client *tls.Config) Option {
 // called for each connection, and from time to time to see whether a certificate expires soon. The
 // calls are concurrent, and must return quickly. An error fails the connection.
 //
-// To change roots, do three steps, each on all members before the next: trust both the old and the
-// new root; change the certificates; drop the old root. Existing connections last until one of
-// their certificates expires.
+// To change roots, first trust both the old and the new root, then change the certificates, and finally drop the old
+// root. Finish each step on all members before you begin the next. Existing connections last until one of their
+// certificates expires.
 func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option {
 	return shared(mesh.WithTLSFunc(current))
 }
@@ -63,10 +63,10 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 // this cluster, and an error or no ids for any other certificate. It is called concurrently for each stream and call,
 // on both sides. [WithTLSFiles] also calls it for this process's certificate.
 //
-// The certificate has been verified by crypto/tls, unless the configuration disables that: a server
-// with ClientAuth RequireAnyClientCert and a verification function of its own, as SPIFFE libraries
-// have, or a client with InsecureSkipVerify. Then only that function verifies, and the state has no
-// VerifiedChains.
+// The certificate has been verified by crypto/tls, unless the TLS configuration disables that. A client configuration
+// disables it with InsecureSkipVerify. A server configuration disables it with ClientAuth RequireAnyClientCert and a
+// verification function of its own, as in SPIFFE libraries. Then only the configuration's own function verifies the
+// certificate, and the connection state has no VerifiedChains.
 func WithIdentity(names func(tls.ConnectionState) ([]raft.PeerID, error)) Option {
 	return shared(mesh.WithIdentity(names))
 }
@@ -95,9 +95,9 @@ func WithAdvertise(addr string) Option {
 	return shared(mesh.WithAdvertise(addr))
 }
 
-// WithMaxMessageBytes limits one message, in both directions. Larger ones are dropped and counted.
-// It must have room for the largest command, node.Options.MaxCommandBytes. Use the same value on
-// all members. Default: [DefaultMaxMessageBytes].
+// WithMaxMessageBytes limits the size of a message, sent or received. Larger messages are dropped and counted. The
+// limit must leave room for the largest command, node.Options.MaxCommandBytes. Use the same value on all members.
+// Default: [DefaultMaxMessageBytes].
 func WithMaxMessageBytes(n int) Option {
 	return shared(mesh.WithMaxMessageBytes(n))
 }
@@ -114,9 +114,9 @@ func WithLogger(l *slog.Logger) Option {
 	return shared(mesh.WithLogger(l))
 }
 
-// WithTLSFiles is [WithTLS] with PEM files: the certificate of this process followed by its
-// intermediates, its key, and the authorities that sign the certificates of all members. A block
-// that can't be read is logged and skipped; [Listen] fails if the certificate needs it.
+// WithTLSFiles is [WithTLS] with three PEM files. The first has this process's certificate, followed by its
+// intermediates. The second has its key. The third has the authorities that sign the certificates of all members. An
+// unreadable PEM block is logged and skipped, but [Listen] fails if the certificate needs that block.
 //
 // To renew the certificates, replace the files. They are read for each new connection and once a minute, and checked
 // as a peer would check them: chain, usages, validity, member ids and host. If the new files fail these checks, the

@@ -27,7 +27,7 @@ func (t *Transport) serveCalls(c *accepted) error {
 	ctx, cancel := context.WithCancel(t.mesh.Context())
 	defer cancel()
 	for {
-		c.timeout.Reset(2 * t.o.Times.Idle) // a live peer closes an idle connection sooner
+		c.timeout.Reset(2 * t.o.Times.Idle) // if the peer is alive, it closes an idle connection before this timeout
 		h, err := c.r.head()
 		if err != nil {
 			return err
