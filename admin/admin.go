@@ -42,8 +42,8 @@ func WithAuthorize(f func(*http.Request) error) Option {
 	return func(h *handler) { h.authorize = f }
 }
 
-// WithReady lets /readyz fail while f returns an error: before the service stops, so that no new
-// requests arrive, or while it waits for something else.
+// WithReady makes /readyz fail while f returns an error. Use it to turn new requests away before the service stops, or
+// while the service waits for a dependency.
 func WithReady(f func() error) Option {
 	return func(h *handler) { h.ready = f }
 }
@@ -239,11 +239,11 @@ func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, e
 	return limit, nil
 }
 
-// awaitLeader waits up to leaderTime for a leader. Without it, a change would wait for a leader until its whole timeout
-// has passed.
+// awaitLeader waits up to leaderTime for a leader. It keeps a change in a leaderless group from blocking for the
+// request's whole timeout.
 func (h *handler) awaitLeader(ctx context.Context) error {
 	if h.node.Status().Removed {
-		return nil // then the change fails at once, and says why
+		return nil // the change itself fails at once on a removed member, and says why
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()

@@ -170,7 +170,7 @@ func (b *body) Write(p []byte) (int, error) {
 // end returns err if nothing was written yet. Otherwise it aborts the connection if err is not nil.
 func (b *body) end(err error) error {
 	if err != nil && b.begun {
-		// The status 200 is sent already. Only a broken connection tells the client.
+		// Status 200 has already been sent, so the only way to report the error is to break the connection.
 		panic(http.ErrAbortHandler)
 	}
 	return err

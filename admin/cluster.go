@@ -184,7 +184,8 @@ func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.P
 		return
 	}
 	if out.begun {
-		panic(http.ErrAbortHandler) // only a broken connection can tell the client
+		// The response has begun, so the only way to report the error is to break the connection.
+		panic(http.ErrAbortHandler)
 	}
 	f := adminjson.Failure{Error: fmt.Sprintf("%s has no answer from %s: %v", h.self, to, err),
 		Changed: "no", Next: "see that " + string(to) + " runs, or use another process"}

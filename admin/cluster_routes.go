@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// lookTime is the timeout for gathering a cluster view. It exceeds the time that silent processes can delay one.
+	// lookTime is the timeout for gathering a cluster view. It is longer than the wait for processes that don't answer.
 	lookTime = 30 * time.Second
 	// pagingTime is how long a cached cluster view is reused for the later pages of a list.
 	pagingTime = 10 * time.Second

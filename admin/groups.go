@@ -114,7 +114,7 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 	encode(w, http.StatusOK, out, "") // indentation would double the size
 }
 
-// describe returns the row of a group, and notes the addresses of its members in the list.
+// describe returns the row of a group. Unless brief is set, it also adds the addresses of the members to l.Addrs.
 func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) adminjson.GroupRow {
 	if n == nil {
 		return shortened(clusterhealth.Row(g, nil, clusterhealth.Unstarted(l.ID)), brief)

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// switchOf parses a boolean parameter, which is false if missing. It rejects other values than true and false, so that
-// a misspelled hold can't let a restored copy run its side effects.
+// switchOf parses a boolean parameter, which is false if missing. It accepts only "true" and "false", so that a typo in
+// hold=true can't let a restored group run its side effects.
 func switchOf(r *http.Request, name string) (bool, error) {
 	value := strings.Join(r.Form[name], ",")
 	if r.Form.Has(name) && value != "true" && value != "false" {
@@ -55,7 +55,8 @@ func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	// Propose the release only to a held state machine. Any other would mistake it for one of its own commands.
+	// Propose bridge.Release only if the state machine is on hold. Any other state machine would mistake the entry for
+	// one of its own commands.
 	m := bridge.Find[bridge.Holdable](h.node.StateMachine())
 	held := m != nil && m.Held()
 	if held {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// hostHealthz fails only if the whole Host has failed. Restarting the process for one failed group would cost all
-// others an election, and repeatedly so if a command causes the failure.
+// hostHealthz fails only if the whole Host has failed. A restart for one failed group would cost all other groups an
+// election. If a command causes the failure, the restarts would also repeat.
 func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.host.Err()
 	if cause := h.host.ListenerError(); cause != nil && err == nil {

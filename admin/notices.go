@@ -48,7 +48,7 @@ func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 }
 
 // checkNotices rejects the start of a replica if its group was deleted, or this process is drained or retired. The
-// request may have been planned without knowing that.
+// request may have been planned before the deletion or the drain was known.
 func (k *replicaManager) checkNotices(b requestBasis) error {
 	board := k.notices.Board()
 	if board.Deleted(b.group, b.life) {

@@ -17,9 +17,8 @@ const URLLabel = "admin-url"
 //go:embed page
 var pageFiles embed.FS
 
-// Page returns the web page that shows a group. [Handler] serves it with what its member knows. A
-// program that watches several members can serve it as well, with a /status of its own; the counter
-// example does.
+// Page returns the web page that shows a group. [Handler] serves the page with the status of its own member. A program
+// that watches several members can serve the page with a /status of its own, as the counter example does.
 func Page() http.Handler {
 	files, _ := fs.Sub(pageFiles, "page") // fails only for an invalid name
 	server := http.FileServerFS(files)

@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bootstrapTime is the default timeout of POST /bootstrap. An order that stayed pending for longer could bootstrap a
-// group when nobody expects it.
+// bootstrapTime is the default timeout of POST /bootstrap. It is short, because a request that stays pending could
+// bootstrap a group when nobody expects it.
 const bootstrapTime = time.Minute
 
 var errStarting = errors.New("the member does not run yet")
@@ -126,7 +126,7 @@ func (h pilotHandler) bootstrap(
 		// Until its first election, a new group looks like one that has lost its quorum.
 		ctx, cancel := context.WithTimeout(ctx, leaderTime)
 		defer cancel()
-		// The group exists in any case, and the status says who leads.
+		// Ignore a failed wait: the group exists by now, and the returned status shows whether it has a leader.
 		if _, err := n.Read(ctx); errors.Is(err, raft.ErrNotLeader) { // a witness serves no reads
 			_, _ = n.WaitLeader(ctx)
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Replicas is the application's part in moving replicas between processes. Its functions are called
-// concurrently, but never for the same group.
+// Replicas is the application's part in moving replicas between processes. Its functions are called concurrently, but
+// never twice at once for the same group.
 type Replicas struct {
 	// Start starts a replica on this process. In the options, Group, Peers and Bootstrap are set: add
 	// a new state machine and the group's other options, and call [node.Host.Start]. An error refuses
@@ -29,7 +29,8 @@ type Replicas struct {
 	// groups that are not in [node.Host.Stored] when the process starts.
 	Deleted func(raft.GroupID) error
 	// Zone names the failure domain of this process, such as a rack. A rebalance spreads the voters of each group over
-	// the zones, and no move of a working voter puts more of them into one. Default: a zone of its own.
+	// the zones, and a working voter is never moved to a zone with more of its group's voters. By default, each process
+	// is a zone of its own.
 	Zone string
 }
 
@@ -214,8 +215,8 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	}
 }
 
-// checkObsolete returns an error if the replica may have become a member after the request's configuration, or belongs
-// to a group that has split off.
+// checkObsolete returns an error if the replica must be kept. The replica may have become a member after the request's
+// configuration, or a forced recovery may have separated it from its group.
 func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) error {
 	n, err := k.replica(b, nil) // only a running replica reports its configuration
 	if errors.Is(err, raft.ErrCorrupt) {
@@ -235,7 +236,8 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	if b.recovery != "" && b.recovery != balance.RecoveryOf(c) && s.Last > 0 {
 		return badRequest(fmt.Errorf("this process keeps %w", balance.ErrOtherSide))
 	}
-	// Without a forced recovery between them, a log that ends before b.term has no newer configuration than b.
+	// If the replica's log ends before b.term, its configuration can't be newer than b's. That holds only if no forced
+	// recovery separates the two.
 	_, member := c.Peer(s.ID)
 	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),

@@ -79,7 +79,7 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	} else {
 		_, err = h.node.Read(ctx, node.MaxStale(readyLag))
 	}
-	// A member with an empty data directory learns that it has no vote only while it catches up, so check that last.
+	// Check NoVote last. A member with an empty data directory learns that it has no vote only while it catches up.
 	if err == nil && slices.Contains(h.node.Status().NoVote, s.ID) {
 		return errors.New("this member has lost its log, and has no vote until it is up to date")
 	}
