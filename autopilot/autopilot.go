@@ -32,8 +32,8 @@ import (
 // promoted, so a change that takes longer was planned on outdated information.
 const changeTimeouts = 5
 
-// unfitTimeouts is for how many election timeouts a voter may be unhealthy, and keep its vote. That
-// covers the restart of a process.
+// unfitTimeouts is how many election timeouts an unhealthy voter keeps its vote. The time is long enough for a process
+// to restart.
 const unfitTimeouts = 10
 
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
@@ -212,7 +212,7 @@ func (p *Pilot) Doing() string {
 	}
 	doing := p.doing.Load()
 	if doing.configuration != 0 && doing.configuration != p.node.Status().Configuration.Index {
-		return outside // the members have changed, and the next round decides anew
+		return outside // doing is about an earlier configuration, so it is out of date
 	}
 	return cmp.Or(doing.text+doing.failure, outside)
 }
@@ -220,7 +220,7 @@ func (p *Pilot) Doing() string {
 // activity is what the leader's autopilot has decided in its last round.
 type activity struct {
 	text    string
-	failure string // the error of the change in text, with a leading separator
+	failure string // why the change that text describes has failed; starts with a separator
 	// configuration is the index of the configuration that the text is about. It is 0 while the
 	// autopilot's own change is in progress.
 	configuration raft.Index
@@ -251,7 +251,8 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	}
 	p.joiner.leave()
 	for {
-		// Wait for one round first, because a machine that has just asked to join may still be added.
+		// Wait one interval before checking the membership. If this machine has just asked to join, the leader may
+		// still add it.
 		select {
 		case <-time.After(p.watch.Interval):
 		case <-n.Done():

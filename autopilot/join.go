@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// callPauses is how long a discovery round waits for replies, in units of joiner.pause. Even if rounds take that
-	// long, a leader must contact an empty seed before the seed stops waiting for an existing group.
+	// callPauses is how long a discovery round waits for replies, in units of joiner.pause. It must be short enough for
+	// a leader to contact an empty seed before that seed gives up waiting and bootstraps a second group.
 	callPauses = 2 * discovery.RoundsPerTimeout
 
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
@@ -90,8 +90,8 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	return n, err
 }
 
-// resume starts a member whose group exists. It starts the member before the agent, because the member checks that the
-// data directory is its own.
+// resume starts a member whose group exists. The member starts before the discovery agent, because node.Start checks
+// that the data directory belongs to this member.
 func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
 	m := j.member
 	m.Origin = cmp.Or(m.Origin, r.Origin)
@@ -195,8 +195,8 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	j.handOver(ctx)
 }
 
-// handOver requests a leadership transfer if another machine has reported that it can't reach the leader. The target is
-// this member if it is a voter, because that machine can reach it.
+// handOver requests a leadership transfer if another machine has reported that it can't reach the leader. If this
+// member is a voter, it asks to become the leader, because the other machine has just reached it.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
 	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
@@ -357,7 +357,7 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 		}
 	}
 	if bridge.Met(j.drains, c.ID); leads {
-		_, _ = j.observe() // the next round reports an error
+		_, _ = j.observe() // if this fails, the next discovery round reports the error
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -410,7 +410,7 @@ func (j *joiner) leave() {
 }
 
 func (j *joiner) applicants() []raft.Peer {
-	_, _ = j.observe() // the next round reports an error
+	_, _ = j.observe() // if this fails, the next discovery round reports the error
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.agent.Applicants()

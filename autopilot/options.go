@@ -69,8 +69,8 @@ type Applicant struct {
 	Removed bool
 }
 
-// AdmitAll is an [Options].Admit for a transport that only trusted machines can use, through mutual
-// TLS or a firewall. A member that was taken for dead may return.
+// AdmitAll is an [Options].Admit for a transport that only trusted machines can use, through mutual TLS or a firewall.
+// It also lets a member rejoin that the autopilot has removed as dead.
 func AdmitAll(Applicant) error { return nil }
 
 const (
@@ -137,8 +137,8 @@ func (o *Options) validate(member *node.Options) error {
 	return errors.Join(errs...)
 }
 
-// checkSeedName rejects a name that can never resolve to an address that passes check. It does not check the syntax of
-// the host if the application has its own LookupHost.
+// checkSeedName returns an error if SeedName can never resolve to an address that the function check accepts. If the
+// application has its own LookupHost, the host name may have any syntax.
 func (o *Options) checkSeedName(check func(addr string) error) error {
 	host, port, err := net.SplitHostPort(o.SeedName)
 	if err != nil || host == "" {
