@@ -13,8 +13,8 @@ import (
 )
 
 // A process may store groups that the directory group doesn't know, because the directory group was lost or rolled
-// back. The process claims their names at once. But a group is served again only after it has shown that it works,
-// because a single replica may be the leftover of a deletion.
+// back. The process at once records their names in the directory group, which is called claiming them. But clients
+// reach such a group only after it has been seen to work, because a single replica may be the leftover of a deletion.
 
 var errForeign = errors.New("most voters of the group are no processes of this cluster")
 
@@ -52,7 +52,8 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 		return c.reportEnded(ctx, id)
 	}
 	describe()
-	// Don't adopt a group whose voters mostly belong to another cluster, because that would take it away from them.
+	// Don't adopt a group unless most of its voters are processes of this cluster. Otherwise the adoption would take
+	// the group away from another cluster.
 	members := c.members()
 	outsiders := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
 		return slices.Contains(members, id)
@@ -83,7 +84,8 @@ func idsOf(peers []raft.Peer) (ids []raft.PeerID) {
 	return ids
 }
 
-// awaitClaims waits until the names of all stored groups are recorded. It gives up if one of them takes too long.
+// awaitClaims waits until the directory group has recorded the names of all groups that this process stores. It gives
+// up if the wait for one name times out.
 func (c *Cluster) awaitClaims() {
 	for _, id := range slices.Collect(c.host.Stored()) {
 		ctx, cancel := context.WithTimeout(c.life, trustTimeouts*c.timeout)
@@ -118,9 +120,11 @@ func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
 	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
 }
 
-// awaitMet delays this process's registration with a new directory group, for a limited time, until all processes that
-// it has met are members. A new directory group waits for its members to register. So it waits for all running
-// processes: its initial voters have met the seeds, and the seeds have met every process.
+// awaitMet delays this process's registration with a new directory group until all processes in c.met are members of
+// that group. The wait is limited.
+//
+// A new directory group waits for its members to register. With this delay, it waits for all running processes: its
+// initial voters have contacted the seeds, and the seeds have been in contact with every process.
 func (c *Cluster) awaitMet() {
 	for c.dir.age() < trustTimeouts*c.timeout && !c.met.allAmong(c.members()) {
 		var isNew bool

@@ -124,8 +124,8 @@ func (c *Cluster) spawn(f func()) { c.running.Go(f) }
 // atStop registers f to run once all members have stopped, in reverse order of registration. Call it only during Start.
 func (c *Cluster) atStop(f func()) { c.closers = append(c.closers, f) }
 
-// supervise stops all parts when Stop is called, or the Host has stopped. So a process whose disk has failed also stops
-// its member of the directory group, and is replaced.
+// supervise stops all parts of the process when Stop is called, or when the Host has stopped. A process whose disk has
+// failed therefore stops its member of the directory group too, and the cluster replaces the process.
 func (c *Cluster) supervise() {
 	select {
 	case <-c.life.Done():
@@ -135,7 +135,7 @@ func (c *Cluster) supervise() {
 	var stops sync.WaitGroup
 	stops.Go(func() { _ = c.host.Stop(context.Background()) }) // Cluster.Err reports a failure
 	if c.pilot != nil {
-		stops.Go(func() { _ = c.pilot.Stop(context.Background()) }) // a failure was logged
+		stops.Go(func() { _ = c.pilot.Stop(context.Background()) }) // any failure is already logged
 	}
 	stops.Wait()
 	c.running.Wait()

@@ -41,7 +41,8 @@ type localCopy struct {
 	next    chan struct{}                     // closed at the next change
 	waiters map[string]map[chan struct{}]bool // see follow
 	fetched int                               // how many states have come from other processes
-	// firstSync is when the first sync succeeded. The copy has everything that was committed before lastSync.
+	// firstSync is when the copy was first brought up to date. The copy contains every command that was committed
+	// before lastSync.
 	firstSync, lastSync time.Time
 }
 
@@ -123,8 +124,9 @@ func (d *localCopy) beginSync() syncMark {
 	return syncMark{at: time.Now(), fetched: d.fetched}
 }
 
-// confirm records that the sync attempt m has succeeded. peers is the state fetched from another process, or nil. An
-// older saved state is discarded even if its index is higher, because the directory group may have been rolled back.
+// confirm records that the sync attempt m has succeeded. peers is the state fetched from another process, or nil. A
+// state that d.saved held before the attempt is discarded even if its index is higher, because the directory group may
+// have been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()
@@ -222,8 +224,8 @@ func (d *localCopy) Apply(e raft.Entry) any {
 	return b.Result(0)
 }
 
-// ApplyBatch implements [fsm.BatchApplier]. A command that can't be read fails the member: a later
-// release may understand it, so a refusal would let the states diverge.
+// ApplyBatch implements [fsm.BatchApplier]. A command that can't be decoded stops the member. Skipping the command
+// would let the states diverge, because members of a later release may apply it.
 func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 	defer d.write()()
 	var ch directory.Changes
@@ -231,7 +233,7 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 	for i := range b.Entries {
 		e := &b.Entries[i]
 		if len(e.Data) == 0 {
-			continue // a barrier
+			continue // an empty entry is only a barrier
 		}
 		cmd, err := directory.DecodeCommand(e.Data)
 		if err != nil {

@@ -16,13 +16,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A deletion can't be undone once the directory group has recorded it, so the deliveries must finish first. Only the
-// group's leader can ensure that no event is appended after its last check. So Delete asks the leader to end the group
-// once all events are delivered, and records the deletion afterwards.
+// Deleting a group loses the events that it has not delivered yet, and a deletion is final once the directory group has
+// recorded it. Only the group's leader can check that all events are delivered, and keep new ones out of the log. So
+// Delete first asks that leader to end the group, and records the deletion afterwards.
 
-// endRequest is the prefix of a request to end a group, which is routed like a command. The time to wait and the
-// group's ID follow. A process of release 7 rejects it with raft.ErrFormat. The reply is empty if all events are
-// delivered. Otherwise it says how many are not, and begins with heldPrefix if retrying is pointless.
+// endRequest is the prefix of a request to end a group. The time to wait and the group's ID follow the prefix. The
+// request is routed like a command, and a process of release 7 rejects it with raft.ErrFormat.
+//
+// The reply is empty if all events are delivered. Otherwise it says how many events are undelivered, and begins with
+// heldPrefix if retrying is pointless.
 const (
 	endRequest = "\xc1end when delivered"
 	heldPrefix = "held: "
@@ -34,10 +36,12 @@ const maxEndTimeouts = 8
 // howToDiscard tells users how to delete a group together with its undelivered events.
 const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 
-// mustAwaitDeliveries reports whether a group may only be deleted once its leader has confirmed that no event waits.
+// mustAwaitDeliveries reports whether a deletion must wait until the group's leader confirms that all events are
+// delivered.
 //
-// A program without feeds has to be able to delete a group that is broken, or is led by release 7. But the group may run a
-// later program, with a delivery. So the leader is asked once, and only an answer that events wait stops the deletion.
+// A program without feeds must be able to delete a group that is broken, or whose leader runs release 7. But the leader
+// may run a newer program that does deliver events. So this process asks the leader once, and waits only if the leader
+// reports undelivered events.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
 	if bridge.Find[bridge.Delivering](c.router.sample).MayDeliver() {
 		return true
@@ -67,7 +71,7 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 	deadline, _ := ctx.Deadline()
 	outcome := raft.NotAppended
 	for wait := c.timeout; !overtaken(); wait = min(2*wait, maxEndTimeouts*c.timeout) {
-		// The leader waits twice, and its answer should come before the deadline.
+		// The leader may wait twice for the given time (see serveEnd), and must still answer before the deadline.
 		waiting, err := c.askToEnd(ctx, g, min(wait, time.Until(deadline)/4))
 		switch {
 		case err == nil && waiting == "", overtaken():
@@ -86,7 +90,7 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 
 func whyUndelivered(waiting string, failure error, tooOld bool, ended error) error {
 	if call, ok := errors.AsType[*raft.Error](failure); ok {
-		failure = call.Err // drop the outcome, which describes only that call
+		failure = call.Err // drop the outcome, which describes one attempt and not the whole deletion
 	}
 	const orDiscard = ", or delete the group with its events by " + howToDiscard
 	switch {
@@ -121,7 +125,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	r := rpc.Fields{Rest: call.body[len(endRequest):]}
 	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
 	if string(r.Rest) != string(call.group) {
-		return groupAnswer{}, nil // a restore has replaced the group that was meant
+		return groupAnswer{}, nil // a restore has replaced the group that the request names
 	}
 	m := bridge.Find[bridge.Delivering](n.StateMachine())
 	await := func() (waiting string) {
@@ -138,7 +142,8 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	}
 	limited, cancel := context.WithTimeout(ctx, wait+c.timeout)
 	defer cancel()
-	barrier, err := n.Apply(limited, nil, node.NoForward()) // now all commands that were admitted are applied
+	// Once this barrier is applied, so are all commands that the leader has admitted.
+	barrier, err := n.Apply(limited, nil, node.NoForward())
 	if err != nil {
 		_, cause := call.judge(err)
 		return groupAnswer{}, call.refuse(cause)
@@ -154,7 +159,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil
 	}
-	// Require the same term, because another leader would have accepted commands.
+	// Require the barrier's term. A leader of another term may have accepted commands since the barrier.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
 	c.replicas.enqueue(call.group) // report the end to the directory group, even if the caller is gone
 	return groupAnswer{}, err

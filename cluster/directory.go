@@ -218,7 +218,7 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 		if err != nil {
 			return
 		}
-		var term raft.Term // in which f runs
+		var term raft.Term // the term for which f was started
 		stop := func() {}
 		for e := range n.Events(c.life) {
 			leads := e.Status.Role == node.Leader
@@ -243,7 +243,8 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	})
 }
 
-// keepRegistered registers this run of the process with the directory group, and again whenever the record is removed.
+// keepRegistered registers this run of the process with the directory group. It registers again whenever the directory
+// group removes the process's record.
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
@@ -266,7 +267,8 @@ func (c *Cluster) keepRegistered() {
 			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: empty},
 		})
 		if err == nil && empty && !upgraded && c.drained(self.ID) {
-			// Format version 1 ignores Empty, so undrain explicitly. That is rejected for a retired process.
+			// Format version 1 ignores Join.Empty, so end the drain with a separate command. The directory group
+			// rejects that command for a retired process.
 			active := &directory.SetState{ID: self.ID, State: notice.Active}
 			_ = c.propose(c.life, directory.Command{SetState: active})
 		}

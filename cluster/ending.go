@@ -18,14 +18,15 @@ import (
 // appliedService replies once this process's local copy has reached a given index.
 const appliedService = "applied"
 
-// endGroup appends bridge.End to a group's log, and then reports that to the directory group. So the group's actual
-// majority decides, even if the recorded replica list is out of date.
+// endGroup appends bridge.End to a group's log, and then reports the end to the directory group. Committing the entry
+// takes a majority of the group's current voters, even if the directory group's replica list is out of date.
 func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
 		return err
 	}
 	if !hasEnded(n) {
-		return nil // a wrapper of the state machine swallowed the entry; collect ends the group instead
+		// A wrapper of the state machine has swallowed the entry. Cluster.collect ends the group instead.
+		return nil
 	}
 	return c.reportEnded(ctx, id)
 }
@@ -41,7 +42,7 @@ func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
 
 // collect runs a [directory.Collector] on the leader of the directory group.
 func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
-	// Expiry has one extra timeout, to allow for clock drift.
+	// Expiry is one election timeout longer than a process trusts its local copy, to allow for clock drift.
 	collector := directory.Collector{
 		Patience: attemptTimeouts * c.timeout, Expiry: (trustTimeouts + 1) * c.timeout,
 	}

@@ -10,8 +10,8 @@ import (
 // expiringKeysLabel is set on the directory group's member in each process that understands typed.ExpiringKey.
 //
 // No group may use such keys before all processes have the label. An older process could not take over a replica of
-// that group, and would forward requests without their expiry. A new format version would say the same as the label,
-// but would also keep clusters that never use such keys from rolling back.
+// that group, and would forward requests without their expiry. This is a label and not a new format version, so that
+// clusters that never use such keys can still roll back.
 const expiringKeysLabel = "jraft/expiring-keys"
 
 // withFeatures returns labels plus [expiringKeysLabel], unless that would exceed the limits on labels.

@@ -75,8 +75,8 @@ type route struct {
 
 	mu      sync.Mutex
 	lineage raft.GroupID // see [directory.Group.Lineage]
-	// guessed is true if the route is pinned only because a command may have reached that group. The name was resolved
-	// from a stale copy, and may already have belonged to a later group.
+	// guessed is true if the route is bound to lineage only because a command may have reached that group. The name was
+	// resolved from a stale local copy, so it may already have belonged to a newer group.
 	guessed bool
 }
 
@@ -97,11 +97,12 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the record of the group that calls go to, whose phase is Ready, Deleting or Restoring. It does not pin
-// the route from a stale copy, because the name may belong to a later group by now.
+// record returns the record of the group that calls go to. Its phase is Ready, Deleting or Restoring. record binds the
+// route to that group only if the local copy is recent, because otherwise the name may belong to a newer group by now.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if lineage, _ := r.pinned(); lineage == "" {
-		trusted := r.c.upgraded() && r.c.trusted() // format version 1 does not reserve names
+		// Format version 1 lets a deleted name be reused at once, so there even a recent copy can't be trusted.
+		trusted := r.c.upgraded() && r.c.trusted()
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
 		}

@@ -34,7 +34,7 @@ func (c *Cluster) Create(ctx context.Context, name string) error {
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
 	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
-		return raft.NotAppended, err // only an adopted group may have an invalid name
+		return raft.NotAppended, err // the exception for Ready groups is for adopted ones, whose names may be invalid
 	}
 	g, err := c.lookUp(ctx, name)
 	if err != nil {
@@ -113,7 +113,7 @@ func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err er
 	return c.awaitProcesses(ctx)
 }
 
-// awaitProcesses waits until a group could be placed, and returns how many the cluster may have.
+// awaitProcesses waits until enough processes have joined to place a group. It returns how many groups fit on them.
 func (c *Cluster) awaitProcesses(ctx context.Context) (limit int, err error) {
 	var processes int
 	err = c.await(ctx, func(s *directory.State) bool {
@@ -228,7 +228,8 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// Look up a name that no group has, which waits until a new directory group has adopted the existing groups.
+	// The result does not matter. Looking up an unused name blocks until a new directory group has adopted the existing
+	// groups.
 	if _, err := c.lookUp(ctx, ""); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
 	}

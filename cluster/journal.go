@@ -40,8 +40,8 @@ func (j *journal) load() (s *directory.State) {
 	return s
 }
 
-// append stores the encoded commands that have led to s. It rewrites the file whenever its size has doubled, so the
-// average cost of a command does not grow with the state.
+// append stores the encoded commands that have led to s. It rewrites the file whenever the file has doubled in size, so
+// the average cost of a command does not grow with the state.
 func (j *journal) append(steps []byte, s *directory.State) {
 	if j.file == nil || j.size > j.limit {
 		j.rewrite(s)
@@ -93,7 +93,7 @@ func (j *journal) note(err error) {
 
 func (j *journal) close() {
 	if j.file != nil {
-		_ = j.file.Close() // all that was written is synced
+		_ = j.file.Close() // every write was already synced, so an error loses nothing
 		j.file = nil
 	}
 }

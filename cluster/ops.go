@@ -172,7 +172,7 @@ func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
 
-// order proposes an operator's command, and adds the outcome to any error.
+// order proposes an operator's command. An error says whether the command may have taken effect.
 func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
 	err := c.propose(ctx, cmd)
 	for _, refusal := range []error{

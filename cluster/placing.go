@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// foundingTimeouts is how many election timeouts a group's first bootstrap attempt may take, before the group gets
-	// a new ID and new initial voters. If one of those voters is down, the first election is delayed by four.
+	// foundingTimeouts is how many election timeouts a group's first bootstrap attempt may take. After that, the group
+	// gets a new ID and new initial voters. The limit allows for an initial voter that is down, which delays the first
+	// election by four timeouts.
 	foundingTimeouts = 12
 	// maxFoundings limits concurrent bootstraps, so that a burst of creations does not time out.
 	maxFoundings = 128
@@ -29,7 +30,7 @@ type placer struct {
 // attempt is one attempt to bootstrap a group. After an attempt times out, the next gets twice the time.
 type attempt struct {
 	id       raft.GroupID
-	since    time.Time // when this leader first saw it
+	since    time.Time // when this leader first saw the attempt
 	patience time.Duration
 }
 
@@ -128,8 +129,8 @@ func (p *placer) plan(
 		place.Groups = append(place.Groups,
 			directory.Placement{Name: g.Name, Was: g.Changed, Founders: founders})
 	}
-	// Start a new series if the state lacks IDs that this leader has proposed. They may be in use anyway, if the
-	// directory group was restored, so they must never be proposed again.
+	// Start a new series of group IDs if the state lacks IDs that this leader has proposed. Groups may use those IDs
+	// anyway, if the directory group was restored, so the IDs must never be proposed again.
 	if last := p.series.Last; last == 0 || last != s.Issued(p.series.Tag) ||
 		last+maxFoundings > directory.MaxInSeries {
 		p.series = directory.Series{Tag: newTag(s)}

@@ -36,8 +36,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	if !runs && (stored || founder || permit != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
 		if permit != nil {
-			// Start the replica even if the other initial voters have finished the bootstrap, because they still count
-			// on it.
+			// Start the replica even if the other initial voters have finished the bootstrap, because their
+			// configuration lists it as a voter.
 			if o.Peers = peersOf(permit); founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
@@ -129,7 +129,8 @@ func (r *replicas) takePermit(id raft.GroupID) []directory.Founder {
 	return r.permits[id]
 }
 
-// returnPermit keeps a permit for the next attempt to start the replica.
+// returnPermit puts back a permit to bootstrap a group (see replicas.permits), for the next attempt to start the
+// replica.
 func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +145,7 @@ type milestone int
 const (
 	noMilestone milestone = iota
 	founding              // the group has committed an entry
-	claiming              // the group exists, and later that it works
+	claiming              // a group that the directory group lacks exists; a second report says that it works
 	restoring             // the group has restored its backup
 	ending                // the group has committed its last entry
 )
@@ -182,8 +183,8 @@ func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	})
 }
 
-// reportFounded tells the directory group when a group has committed an entry. A replica that already has data reports
-// at once, because then the directory group was rolled back.
+// reportFounded tells the directory group that a new group has committed an entry. If the replica already has data, the
+// directory group must have been rolled back, and the report is sent at once.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.recordOf(id); st.Staged() {
@@ -200,8 +201,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 	return c.propose(ctx, directory.Command{Ready: id})
 }
 
-// awaitVersion waits briefly for a staged group to reach the program's version. Until then the group would reject
-// backups of that version.
+// awaitVersion waits briefly until the configuration of a group that is staged for a restore has the program's version.
+// Until then the group would reject backups of that version.
 func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -209,8 +210,8 @@ func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	}
 }
 
-// locateAll passes the processes' addresses to all replicas, if any differs from before. It returns the current
-// addresses.
+// locateAll passes the addresses of the processes to all local replicas, if any address differs from the one in the map
+// before. It returns the current addresses.
 func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
 	now, moved := map[raft.PeerID]string{}, false
 	var peers []raft.Peer
@@ -228,7 +229,8 @@ func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]strin
 	return now
 }
 
-// locate has a replica try the addresses that differ from those in its configuration.
+// locate passes address hints to a replica, for each member whose process has another address than the replica's
+// configuration lists.
 func locate(n *node.Node, processes []raft.Peer) {
 	conf := n.Status().Configuration
 	hints := slices.DeleteFunc(slices.Clone(processes), func(p raft.Peer) bool {

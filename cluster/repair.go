@@ -48,8 +48,8 @@ func (c operated) Ready(ctx context.Context) error {
 
 func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
 
-// beginFilling reports whether the process started without replicas, and has not been ready since. A file records that,
-// because the process may restart after receiving only some of its replicas.
+// beginFilling reports whether the process started without replicas, and has not been ready since. The answer is stored
+// in a file, because the process may restart after receiving only some of its replicas.
 func (c *Cluster) beginFilling() bool {
 	files := vfs.OS()
 	empty := len(slices.Collect(c.host.Stored())) == 0
@@ -87,8 +87,8 @@ func (c *Cluster) ownNotice() notice.State {
 	return ""
 }
 
-// isNew reports whether the process has an empty data directory. It also checks for replicas, because release 8c3307c8
-// stores no drain record for an active process.
+// isNew reports whether the process has an empty data directory. It also checks for replicas, because release 6 stores
+// no drain record for an active process.
 func (c *Cluster) isNew() bool {
 	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
 }
@@ -104,7 +104,7 @@ func (c *Cluster) keepNotice() {
 	}
 	for c.await(c.life, differs) == nil {
 		var err error
-		if c.ownNotice() == notice.Retired { // the directory group was rolled back
+		if c.ownNotice() == notice.Retired { // a retirement is permanent, so the directory group was rolled back
 			err = c.propose(c.life,
 				directory.Command{SetState: &directory.SetState{ID: p.ID, State: notice.Retired}})
 		} else {

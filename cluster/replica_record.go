@@ -12,11 +12,11 @@ import (
 type replicaRecord struct {
 	directory.Group      // zero if there is no record
 	dead, givenUp   bool // see directory.State.Dead and GivenUp
-	// otherLife is true if the record is of an adopted group, and the local replica belongs to another group with that
-	// ID.
+	// otherLife is true if the record describes an adopted group, and the local replica has the same group ID but
+	// another life ID.
 	otherLife bool
-	// claimable is true if the directory group has not seen the group work, or does not know the group and its name is
-	// available.
+	// claimable is true if this process should report the group to the directory group. Either the directory group has
+	// not seen the group work yet, or it has no record of the group and the name is free.
 	claimable bool
 }
 

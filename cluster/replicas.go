@@ -29,12 +29,13 @@ type replicas struct {
 	all       bool // every group must be reconciled
 	addresses bool // the processes' addresses must be checked for changes
 	queue     []raft.GroupID
-	due       map[raft.GroupID]bool // in the queue, or to be put there when it is no longer busy
+	due       map[raft.GroupID]bool // the groups that are queued, or will be queued once they are no longer busy
 	busy      map[raft.GroupID]bool
-	failed    map[raft.GroupID]bool // to be tried again, and logged already
-	// permits holds the groups that this process may bootstrap. It gets a permit by applying the entry that names its
-	// current run ID as an initial voter, which happens once, and consumes it when the replica starts. So neither a
-	// replay, nor a restored directory group, nor a lost disk can make it bootstrap a group again.
+	failed    map[raft.GroupID]bool // the groups to retry, whose failure is already logged
+	// permits holds the groups that this process may bootstrap. The process gets a permit when it applies the entry
+	// that names its current run ID as an initial voter, which happens only once. Starting the replica consumes the
+	// permit. So the process never bootstraps a group twice, even after a log replay, a restore of the directory group,
+	// or a lost disk.
 	permits   map[raft.GroupID][]directory.Founder
 	reporters map[raft.GroupID]reporter
 }
@@ -63,7 +64,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	// A drained process may still start a stored replica, because package placement starts it before deleting it.
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
-	if !c.upgraded() { // in format version 1 a deletion counts the replicas, so register this one
+	if !c.upgraded() {
+		// In format version 1, a deletion counts the remaining replicas, so register the new replica first.
 		err = c.propose(ctx,
 			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
@@ -73,7 +75,7 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
 	}
 	n, err := c.runReplica(o)
-	c.replicas.enqueue(o.Group) // it may have been deleted meanwhile
+	c.replicas.enqueue(o.Group) // the group may have been deleted while the replica was starting
 	return n, err
 }
 
@@ -97,7 +99,8 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	}
 	if c.opts.Configure != nil {
 		if c.opts.Configure(name(), &all); all.Version < c.version {
-			c.dir.HoldVersion() // in time, because stored replicas start before the directory group's member
+			// This call is early enough, because stored replicas start before the directory group's member does.
+			c.dir.HoldVersion()
 		}
 	}
 	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap

@@ -13,10 +13,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A missing or broken group is restored in three steps: the cluster bootstraps a staged group, the backup is restored
-// into it as into any other group, and then it takes over the name. The staged group's own state says whether it has
-// the backup. If so, its replicas also perform the last step, so that it is repeated after a rollback of the directory
-// group.
+// A missing or broken group is restored in three steps. First, the cluster bootstraps a hidden group, called the staged
+// group. Second, the backup is restored into the staged group. Third, the staged group takes over the name.
+//
+// The staged group's own state says whether it has the backup. If it does, its replicas also request the third step, so
+// that the step is repeated after a rollback of the directory group.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
@@ -35,7 +36,8 @@ func (c operated) Stage(
 ) (adminjson.ClusterGroup, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// Only a log that begins after index 1 has an initial snapshot, which carries the flag of bridge.Staged.
+	// First must be above 1. Only then does the group start with a snapshot, whose flag says that the group awaits a
+	// backup (see bridge.Staged).
 	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
@@ -66,7 +68,8 @@ func (c *Cluster) staged(name string) (g directory.Group) {
 func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// Look up a name that no client can use, which waits until a new directory group has adopted the existing groups.
+	// The result does not matter. Looking up a name that no client can use blocks until a new directory group has
+	// adopted the existing groups.
 	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
 		stage.Limit, err = c.awaitProcesses(ctx)
 	}
@@ -123,8 +126,7 @@ func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 		directory.Command{Delete: &directory.Delete{Name: g.Name, Created: g.Created, ByLog: true}})
 }
 
-// Create implements [clusterhealth.Cluster]. Unlike a program, an operator does not wait for a
-// restore.
+// Create implements [clusterhealth.Cluster]. Unlike [Cluster.Create], it fails at once if the name is being restored.
 func (c operated) Create(ctx context.Context, name string) error {
 	if c.dir.group(name).Phase == directory.Restoring {
 		return callError("create", name, raft.NotAppended,
@@ -133,7 +135,8 @@ func (c operated) Create(ctx context.Context, name string) error {
 	return c.Cluster.Create(ctx, name)
 }
 
-// Delete implements [clusterhealth.Cluster]. Unlike a program, an operator can name a staged group.
+// Delete implements [clusterhealth.Cluster]. Unlike [Cluster.Delete], it also accepts the name of a group that is
+// staged for a restore.
 func (c operated) Delete(ctx context.Context, name string) error {
 	if target := directory.RealName(name); target != name {
 		return callError("delete", name, raft.Unknown, c.discardStaged(ctx, target))
@@ -161,7 +164,7 @@ func awaitsBackup(n *node.Node) bool {
 // checkServes returns nil if a group answers a linearizable query, and waits for no backup.
 func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	if awaitsBackup(n) {
-		return errRestoring // without waking the group
+		return errRestoring // skip the read below, which would wake a quiescent group
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -174,7 +177,7 @@ func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	return err
 }
 
-// reportRestored gives a staged group its name, if it has its backup.
+// reportRestored lets a staged group take over its real name, once the group has restored its backup.
 func (c *Cluster) reportRestored(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if err := c.checkServes(ctx, n); err != nil {
 		return err

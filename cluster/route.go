@@ -51,7 +51,7 @@ func (c *Cluster) startRouter() error {
 func (r *router) forgetChanged(ch directory.Changes) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// The size limit removes entries that calls have added after their group was deleted.
+	// A call may add an entry after its group was deleted. Clearing an oversized map removes such entries.
 	if ch.All || len(r.leaders) > 2*directory.MaxGroups {
 		clear(r.leaders)
 	}
@@ -164,15 +164,15 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft
 	}
 }
 
-// Until a deletion is complete, the group may still serve a process with a stale copy. So callers get ErrNoGroup only
-// afterwards.
+// Until a deletion is complete, the group may still serve a process whose local copy is stale. So callers get
+// ErrNoGroup only once the deletion is complete.
 var (
 	errDeleting = fmt.Errorf("%w: the group is being deleted", raft.ErrNoLeader)
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
 )
 
-// choose returns the most promising hop that was not tried in this round, and whose first process
-// is not silent.
+// choose returns the most promising hop that was not tried in this round, and the process to send to. It skips a hop if
+// that process is unreachable.
 func (c *Cluster) choose(
 	call *groupCall, replicas []raft.PeerID, s *search,
 ) (hop, raft.Peer, bool) {

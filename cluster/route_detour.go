@@ -36,7 +36,8 @@ func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) (
 	return c.rpc.Call(ctx, to, call.service(), encoded)
 }
 
-// ping returns nil if a process answers now. It sends an empty call, which every release refuses.
+// ping returns nil if a process answers now. It sends an empty call. Every release rejects such a call, and the
+// rejection counts as an answer.
 func (c *Cluster) ping(ctx context.Context, to raft.Peer) error {
 	_, err := c.rpc.Call(ctx, to, groupService, nil)
 	if errors.Is(err, rpc.ErrNotServed) || errors.Is(err, rpc.ErrNoAnswer) {

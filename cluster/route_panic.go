@@ -15,10 +15,11 @@ const panicLogInterval = 10 * time.Second
 // maxPanicText is how many characters of a panic's value the caller and the log get.
 const maxPanicText = 1000
 
-// recoverQuery turns a panic of a query into the error of its call. It must be deferred.
+// recoverQuery turns a panic in a query into the error of its call. It must be deferred.
 //
-// A caller can't know whether the replica is in its own process, so it gets an error in both cases. Otherwise a watch
-// in a goroutine of the program would crash the process with all its groups, and then the next process.
+// The caller gets an error even if the replica is in its own process, because it can't know where the query runs.
+// Otherwise a watch that panics would crash the caller's process with all its groups, and then the next process that
+// runs the watch.
 func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 	p := recover()
 	if p == nil {

@@ -18,14 +18,15 @@ const (
 	// readTimeouts is for how many election timeouts a replica may initially wait to be fresh enough for a query. The
 	// wait doubles after each timeout.
 	readTimeouts = 2
-	// ownShare divides that wait for the caller's local replica.
+	// ownShare shortens the wait of readTimeouts by this factor if the replica is in the caller's own process.
 	ownShare = 8
 	// roundsPerTimeout is how often in an election timeout a call tries all replicas, at its maximum backoff.
 	roundsPerTimeout = 20
-	// suspectTimeouts is for how many election timeouts a query is suspected of having crashed a process.
+	// suspectTimeouts is how many election timeouts a call remembers that a process stopped answering its query. If a
+	// second process stops answering within that time, the query fails.
 	suspectTimeouts = 60
-	// watchTimeouts is for how many election timeouts a watch or a poll looks for a replica. Their contexts may never
-	// end.
+	// watchTimeouts is how many election timeouts a watch or a poll may search for a replica. They need this limit,
+	// because their contexts may never end.
 	watchTimeouts = 10
 )
 
@@ -61,8 +62,8 @@ type search struct {
 	heldAt time.Time // when the call began, or a replica was last serving it
 }
 
-// next returns the most promising hop that was not tried in this round. It begins with the likely processes, and tries
-// the local replica last unless it is among them.
+// next returns the most promising hop that was not tried in this round. It begins with the hinted leader and the
+// processes in likely. The local replica comes last, unless it is one of those.
 func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok bool) {
 	try := func(to, via raft.PeerID) bool {
 		heard := func(a hop) bool { return a.to == to }
@@ -90,7 +91,7 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok 
 // unreachable records why nothing was sent on a hop.
 func (s *search) unreachable(h hop, err error) {
 	s.missed = true
-	// Prefer the error that the leader is unreachable to the redirects of the other replicas.
+	// The error of an unreachable leader says more than the other replicas' redirects to that leader, so keep it.
 	if s.refusal == nil || h == (hop{to: s.hint.ID}) {
 		s.refusal = err
 	}
@@ -104,7 +105,7 @@ func (s *search) attempt(call *groupCall, h hop) groupCall {
 	case !s.shaped(h.to):
 		attempt.shape, attempt.followers = nil, false
 	case h.to == s.self && call.op == opQuery && !call.anyVoter():
-		// This replica may lag, and then the leader is quicker.
+		// Wait only briefly for the local replica. If it lags, asking the leader is quicker.
 		attempt.followers, attempt.patience = true, call.patience/ownShare
 	case h.to != s.self:
 		attempt.once = len(call.unless) > 0 && len(call.shape) > 0
@@ -112,7 +113,7 @@ func (s *search) attempt(call *groupCall, h hop) groupCall {
 	return attempt
 }
 
-// shaped reports whether a query goes to a process with its shape.
+// shaped reports whether the query's shape (see bridge.Query) is included when the query is sent to the given process.
 func (s *search) shaped(to raft.PeerID) bool {
 	return !s.unchecked || !slices.Contains(s.earlier, to)
 }
@@ -137,7 +138,7 @@ func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) erro
 		} else if !slices.Contains(s.earlier, h.to) {
 			s.earlier = append(s.earlier, h.to)
 		}
-		if !call.followers { // allow followers from now on, and try again those that have refused
+		if !call.followers { // let followers serve the query from now on, and retry the replicas that refused
 			call.followers, s.hopeful, s.asked = true, false, []hop{h}
 		}
 		s.refusal = cause
@@ -161,12 +162,12 @@ func (s *search) follow(h hop, leader raft.Peer) {
 	}
 }
 
-// suspects reports whether a query must fail because process id has not answered it. A stack overflow or exhausted
-// memory can't be recovered, so retries could crash each replica in turn.
+// suspects reports whether a query must fail because it may have crashed process id, which has not answered it. A
+// process can't recover from a stack overflow or exhausted memory, so retries could crash each replica in turn.
 //
 // A crash breaks the process's connections. So if the query was not interrupted (see rpc.ErrInterrupted), the process
-// was down before, and the query is retried. It is retried only once, because not every transport can tell the two
-// cases apart.
+// was already down, and the query is retried. It is retried only once, because not every transport can tell a crash
+// from a process that was already down.
 func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now time.Time) bool {
 	if call.op != opQuery || s.awaits {
 		return false
@@ -176,8 +177,8 @@ func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now
 	return second || interrupted
 }
 
-// ended records a failed attempt. If a replica has kept a watch for longer than a read may take, it counts as having
-// served the watch until now.
+// ended records a failed attempt of a watch. If the attempt lasted longer than call.patience, the replica counts as
+// having served the watch until now.
 func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
 		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
@@ -200,12 +201,13 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 // knows the query.
 func (s *search) endRound(anyOther func() raft.PeerID) error {
 	straight := func(h hop) bool { return h.via == "" && h.to != s.self }
-	// Also use a helper after a while, because the replicas that answer may have left the group, and never learn its
-	// leader.
+	// Relay through another process if no remote replica has answered directly. Also do so after a while, because the
+	// replicas that answer may have left the group, and would never learn its leader.
 	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) || s.waited >= s.timeout/4 {
 		s.helper = anyOther()
 	}
-	// Keep waiting for an unreachable replica: the one that knows the query has often just restarted.
+	// If the replicas that answered don't know the query, keep waiting for an unreachable replica. That replica has
+	// often just restarted with a program that knows the query.
 	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
 		s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {

@@ -98,7 +98,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 		return nil, call.refuse(errDeleted)
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
-	case !runs || st.otherLife || st.givenUp: // not ErrNoGroup, because the group may have been adopted since
+	case !runs || st.otherLife || st.givenUp:
+		// Don't return ErrNoGroup, because the cluster may have adopted the group since the local copy was updated.
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	case hasEnded(n):
@@ -115,8 +116,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	return nil, refusal
 }
 
-// readable reports whether a replica's state may be read without its leader. After a restart it may
-// still have to apply the backup that its group began with.
+// readable reports whether a replica's state may be read without contacting the leader. A restarted replica may first
+// have to reapply the backup from which its group was restored.
 func (c *Cluster) readable(n *node.Node) bool {
 	return c.router.host.Settled(n) && !awaitsBackup(n)
 }

@@ -12,8 +12,9 @@ type load struct{ calls, bytes int }
 
 func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes + bytes} }
 
-// admits reports whether a group may start another call: its first, or while it uses less than is free. So one group
-// gets at most half of the capacity, and n hung groups leave 1/(n+1) of it once their shares have evened out.
+// admits reports whether a group may start another call. A group's first call is always admitted. Further calls are
+// admitted while the group uses less capacity than is still free. So one group gets at most half of the capacity. If n
+// groups hang, each ends up with as much as is free, which leaves 1/(n+1) of the capacity.
 func admits(limit, all, own load, bytes int) bool {
 	return own.calls == 0 ||
 		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes

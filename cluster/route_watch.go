@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A watch mostly waits, so it is in progress during every crash. But its query may also cause a crash. So that the
-// caller can tell the difference, a remote watch alternates between two requests: one runs the query, and the next only
-// waits for a change.
+// A watch is almost always in progress, so it is interrupted whenever the serving process crashes. The caller must know
+// whether the watch's query may have caused the crash. So a remote watch alternates between two requests: one runs the
+// query, and the next only waits for a change.
 
 // stepsPerTimeout limits how often a remote watch reruns its query in one election timeout.
 const stepsPerTimeout = 100

@@ -17,7 +17,7 @@ import (
 const (
 	opApply = 1
 	opQuery = 2
-	// opShaped is an opQuery with a shape (see bridge.Query). Release 8c3307c8 rejects it.
+	// opShaped is an opQuery with a shape (see bridge.Query). Release 6 rejects it.
 	opShaped = 3
 )
 
@@ -29,8 +29,8 @@ const (
 	flagAwait     = 1 << 3
 )
 
-// routedErrors are the sentinels that keep their identity between processes besides those of package rpc, by their
-// names on the wire. A release ignores the names that it does not know.
+// routedErrors maps wire names to the sentinel errors that errors.Is recognizes across processes, in addition to those
+// of package rpc. A release ignores the names that it does not know.
 var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal, "key-unused": bridge.ErrKeyUnused}
 
 // groupCall is a command or a query for a replica.

@@ -90,8 +90,8 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 
 var errNoCopy = errors.New("no other process reaches the directory")
 
-// fetch syncs the local copy from another process. It returns at once if an attempt numbered above before has
-// succeeded.
+// fetch updates the local copy from another process. Attempts are numbered, and fetch returns at once if an attempt
+// with a higher number than the argument before has succeeded.
 func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
 	f := &c.fetcher
 	select {
@@ -158,8 +158,9 @@ func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]
 	return image.Encode(), nil
 }
 
-// awaitFirstSync gives a process that has just started some time to bring its copy up to date. It
-// may have been away for long, together with the majority of a group that was deleted meanwhile.
+// awaitFirstSync gives a process that has just started some time to bring its copy up to date. The process may have
+// been down for long, together with a majority of some group. If that group was deleted meanwhile, a stale copy would
+// let it serve again.
 func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	if c.dir.current.Load() {
 		return nil
@@ -175,16 +176,16 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 // trusted reports whether the local copy is so recent that none of its names can belong to a later group yet.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether this process must reach the directory group's leader: because its current run is not
-// registered yet, or because no other process has kept its copy up to date.
+// needsLeader reports whether this process must reach the directory group's leader. It must if its current run is not
+// registered yet, or if its local copy is too old to be trusted.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
 	return own.Run != c.run || !c.trusted()
 }
 
-// bounded limits the staleness of a read while the local copy is not trusted. The group may then have been deleted and
-// its name reused, so the replica must have heard from its group recently.
+// bounded limits the staleness of a read while the local copy is too old to be trusted. The group may have been deleted
+// and its name reused, so the replica may answer only if it has heard from its group recently.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 	limit := trustTimeouts * c.timeout
 	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0
