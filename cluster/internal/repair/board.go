@@ -63,7 +63,7 @@ func (r *round) publishResult(plan balance.Plan, failure error) {
 	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()
-	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // if steps have run, the reason may be out of date
+	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // after a step has run, a skip's reason may be stale
 		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
 	stuck := 0
@@ -137,7 +137,8 @@ func (b *board) note(p placement.Progress) {
 	case p.Err != nil:
 		b.Failed++
 	case p.Phase == "":
-		// Clear the obstacle now, because it may be gone and the round may still take long.
+		// A step has succeeded, so the last round's obstacle may be gone. Clear it now, because this round may take
+		// long.
 		b.Done, b.Obstacle = b.Done+1, ""
 	default:
 		moves = slices.Insert(moves, at, move)

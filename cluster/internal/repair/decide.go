@@ -84,9 +84,9 @@ func (d Decision) Same(other Decision) bool {
 		slices.Equal(d.NoLeaders, other.NoLeaders)
 }
 
-// suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". That
-// takes several silent processes that form a whole zone or a third of the cluster. Drained processes don't count, so an
-// operator can end the wait by draining them.
+// suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". It
+// suspects a partition if at least two processes are silent, and they make up a whole zone or a third of the cluster.
+// Drained processes don't count, so an operator can let repair continue by draining the silent ones.
 func suspectPartition(processes []Process) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}

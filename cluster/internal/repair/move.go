@@ -62,9 +62,10 @@ func (r *round) deleted(g raft.GroupID) bool {
 
 var errCalledOff = errors.New("the plan is out of date")
 
-// proceed cancels the steps of a deleted group and, while the round is closing, the steps that have not begun. Unlike
-// canceling the context, this ends a plan early without interrupting a move. It relies on each step reporting a phase
-// before it changes the group.
+// proceed returns an error if the next step of g must be canceled. It cancels all steps of a deleted group. While the
+// round is closing, it also cancels the steps that have not begun. Unlike canceling the context, this ends a plan
+// without interrupting a move. A step counts as begun once it has reported a phase, which it must do before it changes
+// the group.
 func (r *round) proceed(g raft.GroupID) error {
 	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
 		return errCalledOff

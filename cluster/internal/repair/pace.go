@@ -20,7 +20,8 @@ type Situation struct {
 type Pace struct {
 	Interval time.Duration // time between polls
 	Longest  time.Duration // maximum backoff between rounds
-	// Calm is the time between rounds while nothing changes. Those rounds find hung replicas, which no Pulse shows.
+	// Calm is the time between rounds while nothing changes. Those rounds are needed to find hung replicas, because a
+	// process's [Pulse] doesn't reveal them.
 	Calm time.Duration
 
 	basis   *Situation    // the situation when the last round began

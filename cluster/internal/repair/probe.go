@@ -30,8 +30,8 @@ type probe struct {
 	mu       sync.Mutex
 	verdict  error
 	checking chan struct{} // closed when the running check ends; nil if none is running
-	// next is the earliest time of the next check. It limits requests to other processes, because anyone may call the
-	// probe.
+	// next is the earliest time of the next check. Anyone may call the probe, so the requests that it sends to other
+	// processes must be rate-limited.
 	next time.Time
 }
 
@@ -94,8 +94,8 @@ func (m *Loop) own() Own {
 		stored[g] = true
 	}
 	m.Read(func(s *directory.State) {
-		// The local copy is known to list all groups once it records this process's current run ID. Recording that ID
-		// needs a leader.
+		// The local copy is known to list all groups once it contains this process's current run ID, because only a
+		// leader of the directory group can have committed that ID.
 		if p, listed := s.Process(self); !listed ||
 			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
 			own.Directory.Condition = Lacking

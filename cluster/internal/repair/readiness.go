@@ -21,7 +21,7 @@ type Condition uint8
 
 // The conditions. A replica that merely lags is Working, or load would make all processes unready.
 const (
-	Lacking    Condition = iota // not stored, or has no vote
+	Lacking    Condition = iota // the replica is not stored, or has no vote
 	Broken                      // see balance.Group.Broken
 	Leaderless                  // without a leader for longer than an election takes
 	Working
@@ -32,15 +32,15 @@ type Replica struct {
 	Condition Condition
 	Leader    raft.PeerID
 	Index     raft.Index    // index of its configuration
-	Voters    []raft.PeerID // from that configuration, or else from the directory group
+	Voters    []raft.PeerID // the voters of the configuration at Index, or else as the directory group lists them
 }
 
 // Own holds the readiness facts that a process knows locally.
 type Own struct {
 	// Directory is the local member of the directory group. It is Lacking while its state may be missing a group.
 	Directory Replica
-	// Groups holds the groups that the process stores, that list it as a member, or for which [Readiness.Concerns] is
-	// true.
+	// Groups holds each group that this process stores, or that lists this process as a member. It also holds the
+	// groups for which [Readiness.Concerns] is true.
 	Groups map[raft.GroupID]Replica
 }
 
@@ -63,7 +63,7 @@ type Readiness struct {
 	Patience time.Duration
 
 	wasReady  bool
-	confirmed map[raft.GroupID]bool          // the leader has seen the replica work
+	confirmed map[raft.GroupID]bool          // the groups whose leader has seen the local replica work
 	missed    map[raft.GroupID]time.Duration // since when each group has lacked this process's replica
 }
 
@@ -163,8 +163,8 @@ func (r *Readiness) confirms(leader *balance.Group, own Replica) bool {
 		leader.CheckTarget(r.ID) == nil && !slices.Contains(leader.Unconfirmed, r.ID)
 }
 
-// whyMissed returns why the group needs this process's unconfirmed replica, or nil if it doesn't. before is true if the
-// previous check found a reason too.
+// whyMissed returns why the group needs this process's replica, which the leader has not seen working. It returns nil
+// if the group does not need the replica. before is true if the previous check also found a reason.
 func (r *Readiness) whyMissed(
 	own Replica, leader *balance.Group, views map[raft.PeerID]*balance.Group, a Answers, before bool,
 ) error {
@@ -196,7 +196,7 @@ func (r *Readiness) whyMissed(
 			}
 		}
 	case Broken:
-		// A broken replica counts only if the other voters can still elect a leader.
+		// A broken replica makes this process unready only if the other voters can still elect a leader.
 		sound := 0
 		for _, id := range own.Voters {
 			if v := views[id]; silent(id) || v != nil && !v.Broken(id) {
@@ -222,9 +222,10 @@ func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool
 		(r.lostVoter(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
-// lostVoter reports whether a group has too few voters because one was removed. Except after a forced recovery, an odd
-// count is taken to be configured: this process may be the first with a higher setting, and groups grow only once the
-// directory group's leader has that setting too.
+// lostVoter reports whether a group has too few voters because one was removed.
+//
+// An odd number of voters counts as intended, except after a forced recovery. This process may be the first one that is
+// configured with more replicas, and groups grow only once the directory group's leader has that setting too.
 func (r *Readiness) lostVoter(voters []raft.PeerID, recovered bool) bool {
 	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }

@@ -41,7 +41,7 @@ type Options struct {
 	Logger          *slog.Logger
 	ElectionTimeout time.Duration
 	DeadAfter       time.Duration
-	Voters          int // that each group should have, at least
+	Voters          int // the minimum number of voters that each group should have
 }
 
 // roster is the directory group's state without the list of groups.
@@ -54,8 +54,8 @@ type roster struct {
 const (
 	// parallelMoves is how many groups are changed concurrently. A Host copies the same number of snapshots at once.
 	parallelMoves = 4
-	// parallelRepairs replaces parallelMoves while groups lack a voter. It can be high, because small groups spend
-	// their time on round trips, and the Host queues the snapshots of large groups.
+	// parallelRepairs is used instead of parallelMoves while groups lack a voter. It can be high: repairing a small
+	// group mostly waits for round trips, and the Host queues the snapshots of large groups.
 	parallelRepairs = 128
 	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
 	steadyTimeouts = 30
@@ -63,7 +63,7 @@ const (
 	pauseTimeouts = 60
 	// calmTimeouts is Pace.Calm in election timeouts.
 	calmTimeouts = 300
-	// patienceTimeouts is placement.Cluster.Patience in election timeouts, unless its default is more.
+	// patienceTimeouts is placement.Cluster.Patience in election timeouts. The patience is at least 30 seconds.
 	patienceTimeouts = 30
 )
 
@@ -115,7 +115,8 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				// Only a new round's survey detects a failed replica, so also end a round that has run for long.
+				// Also end a round that has run for DeadAfter. Failed replicas are detected only at the start of a
+				// round.
 				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
 					r.closing.Store(true)
 				}

@@ -132,8 +132,8 @@ func (r *round) answersOthers(ctx context.Context, id raft.PeerID) bool {
 }
 
 // forget removes from the directory group the dead processes that no group needs. For groups missing from the survey,
-// it relies on the recorded routes. A process that only the leader can't reach is kept, because all processes would
-// otherwise reject its calls.
+// it relies on the replica lists in the directory group. It keeps a process that another process can still reach,
+// because all processes reject the calls of a removed one.
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {

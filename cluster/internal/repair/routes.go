@@ -118,7 +118,7 @@ func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID
 		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
 			url.Values{"group": {string(id)}}, &view)
 		if err == nil && view.Has(member) && !view.Changing {
-			view.Term = r.record(id).Term // a follower's term may be newer than its configuration
+			view.Term = r.record(id).Term // keep the recorded term: a follower's term may be newer than its configuration
 			views = append(views, view)
 		}
 	}

@@ -44,8 +44,8 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
 }
 
-// checkNotExcluded rejects a process that a forced recovery of the directory group has excluded. The excluded majority
-// may come back, and would move replicas according to its own plan.
+// checkNotExcluded rejects a process that a forced recovery of the directory group has excluded. The excluded processes
+// may come back with a leader of their own, which would move replicas according to a conflicting plan.
 func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil

@@ -12,10 +12,10 @@ import (
 type Pulse struct {
 	Run     uint64 `json:"run,string"`     // differs after each start of the process
 	Changes uint64 `json:"changes,string"` // see notice.Keeper.Changes
-	// Led is true if the process knows a leader of the directory group. Release 8c3307c8 does not send it.
+	// Led is true if the process knows a leader of the directory group. Release 6 does not send it.
 	Led bool `json:"led,omitempty"`
-	// Version is the version of the process's program, if HasVersion is set. Release 8c3307c8 does not send it. It is
-	// not a pointer, because pulses are compared with ==.
+	// Version is the version of the process's program, if HasVersion is set. Release 6 does not send these fields.
+	// Version is not a pointer, because pulses are compared with ==.
 	Version    uint32 `json:"version,omitempty"`
 	HasVersion bool   `json:"has_version,omitempty"`
 }
@@ -49,8 +49,8 @@ type Watch struct {
 
 // See records the results of a poll, and sets For and Away in each process.
 //
-// Away stays 0 while a network partition is suspected. So when a zone returns, its slowest process is not declared
-// dead.
+// Away stays 0 while a network partition is suspected. Otherwise, when a zone comes back, the last of its processes to
+// answer would be declared dead at once.
 func (w *Watch) See(processes []Process) {
 	partition, now := suspectPartition(processes) != "", map[raft.PeerID]Process{}
 	for i := range processes {
