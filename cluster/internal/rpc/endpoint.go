@@ -36,15 +36,15 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
-// ErrInterrupted is an [ErrNoAnswer] for a request that the peer acknowledged, or whose connection broke while carrying
-// it. The peer was alive at that time, so the request may have caused its silence.
+// ErrInterrupted is an [ErrNoAnswer] for a request that may have crashed the peer. The peer was alive when the request
+// was sent: it acknowledged the request, or the connection broke while carrying the request.
 var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
 
 // Timeouts are counted in ticks, so that a process that was paused itself does not blame its peers.
 const (
 	patienceTicks = 4                  // ticks in Options.Patience
 	lostTicks     = 4 * patienceTicks  // timeout for one batch while others are acknowledged
-	orphanTicks   = 8 * patienceTicks  // until a request is canceled whose caller has stopped probing
+	orphanTicks   = 8 * patienceTicks  // how long a request survives without a probe from its caller
 	idleTicks     = 60 * patienceTicks // until a link without traffic is deleted
 	tokenTicks    = 2 * idleTicks      // lifetime of a token; see stamp.go
 )
@@ -74,7 +74,8 @@ type Endpoint struct {
 	mu      sync.Mutex
 	closing bool
 	now     int // current time, in ticks
-	// lastID is the last call ID. It starts at random, so that a reply from before a restart matches no new call.
+	// lastID is the ID of the newest call. It starts at a random value, so that a reply to a call from before a restart
+	// matches no new call.
 	lastID   uint64
 	services map[string]*service
 	links    map[raft.Peer]*link
@@ -135,7 +136,8 @@ func (e *Endpoint) Close() {
 	e.wg.Wait()
 }
 
-// linger waits while lasts returns true, for at most a quarter of Options.Patience. It releases e.mu meanwhile.
+// linger blocks until the function lasts returns false, but for at most a quarter of Options.Patience. It releases e.mu
+// while it sleeps.
 func (e *Endpoint) linger(lasts func() bool) {
 	for begun := time.Now(); lasts() && time.Since(begun) < e.opts.Patience/4; {
 		e.mu.Unlock()
@@ -182,8 +184,8 @@ type receiver struct{ e *Endpoint }
 // Receive implements transport.Handler. An endpoint gets no messages.
 func (receiver) Receive([]raft.Message) {}
 
-// StreamBroken implements transport.BreakWatcher. The peer is probably down, so new requests wait for an
-// acknowledgement first. If none comes, their callers know that they were not served.
+// StreamBroken implements transport.BreakWatcher. The peer is probably down, so new requests are not sent until the
+// peer has acknowledged a ping. If it never does, the callers know that their requests were not served.
 func (r receiver) StreamBroken(from raft.PeerID) {
 	r.e.mu.Lock()
 	defer r.e.mu.Unlock()

@@ -63,8 +63,8 @@ func (w *response) Write(b []byte) (int, error) {
 	return w.body.Write(b)
 }
 
-// RoundTripper sends HTTP requests to a service of the process that find returns for the host of
-// their URL.
+// RoundTripper returns a transport that sends each HTTP request to the named service of another process. find maps the
+// host in the request's URL to that process.
 func (e *Endpoint) RoundTripper(
 	service string, find func(host string) (raft.Peer, bool),
 ) http.RoundTripper {

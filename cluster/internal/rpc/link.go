@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// window is the maximum number of batches in flight to one peer. It leaves three quarters of the transport's
-	// capacity for such calls to the members' own requests.
+	// window is the maximum number of batches in flight to one peer. It is a quarter of the transport's limit on
+	// concurrent calls. The rest is left for the requests of Raft members.
 	window = 8
 	// partBytes is how much of one body is sent before the next body has its turn.
 	partBytes = 16 << 10
 	maxLinks  = 4096
-	// maxNotes bounds the queued probes and cancellations. The peer tolerates their loss.
+	// maxNotes limits the probes and cancellations that are queued for a peer. Dropping the excess is safe.
 	maxNotes = maxCalls
 )
 
@@ -31,8 +31,9 @@ type link struct {
 	e      *Endpoint
 	peer   raft.Peer
 	usedAt int
-	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Until then requests are not sent.
-	// So if the peer is down, rejects this process or runs an earlier release, they are known not to be served.
+	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are sent only while it
+	// is true. So if the peer is down, rejects this process or runs an earlier release, callers know that their
+	// requests were not served.
 	proven   bool
 	provenAt int
 	failure  error // why the link last failed; cleared by an acknowledgement
@@ -137,8 +138,8 @@ func (l *link) ping() {
 	}
 }
 
-// recordIncoming counts a batch from the peer, and reports whether sending to the peer has failed. If so, it retries
-// with a ping.
+// recordIncoming counts a batch from the peer. It reports whether the last attempt to send to the peer has failed, and
+// in that case pings the peer to try again.
 func (l *link) recordIncoming() (failed bool) {
 	l.heard++
 	if l.oneWay = false; l.failure != nil {
@@ -252,8 +253,8 @@ func (l *link) send() {
 		began := time.Now()
 		ack, err := l.transmit(ctx, body)
 		if uptime, stale := ack.find(kindStale); stale && time.Since(began) <= time.Duration(uptime) {
-			// The peer restarted before the batch was sent, so it can't have seen the batch before. Resend with the new
-			// token.
+			// The peer rejected the token, but has been up since before the batch was first sent. So no earlier run of
+			// the peer can have served the batch, and it is safe to resend with the new token.
 			renewed := f.stamp
 			renewed.token, _ = ack.find(kindToken)
 			renewed.append(head) // overwrites the old stamp in body
@@ -350,8 +351,9 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 			err = fmt.Errorf("it takes no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
-		// These errors prove a rejection only if the peer announced its stop. Otherwise the transport may have resent
-		// the batch after the peer served it, crashed and restarted.
+		// These errors prove that the batch was not served only if the peer has announced that it is stopping.
+		// Otherwise the peer may have served the batch and restarted, and the error may answer a resend by the
+		// transport.
 		refused := l.leaving() && (absent || errors.Is(err, transport.ErrServe))
 		for _, o := range f.parts {
 			o.refused = o.refused || refused

@@ -18,8 +18,8 @@ type Service struct {
 	// Serve runs in a goroutine of its own, and may keep the body. It must return soon after ctx ends,
 	// which happens when the caller gives up or is gone. The reply must not change afterwards.
 	Serve func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error)
-	// MaxRequests and MaxBytes bound the requests in progress, with their replies. Further requests
-	// are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
+	// MaxRequests limits the number of requests in progress, and MaxBytes the total size of those requests and their
+	// replies. Further requests are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
 	MaxRequests, MaxBytes int
 }
 
@@ -129,8 +129,8 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	return nil
 }
 
-// takeProbe reports whether a reply will come. Callers probe only after delivering all parts, so an incomplete request
-// has lost parts in a restart.
+// takeProbe handles a caller's probe, and reports whether the request will get a reply. A caller probes only after it
+// has delivered all parts. So if the request is incomplete, a restart has lost the other parts.
 func (e *Endpoint) takeProbe(key requestKey) bool {
 	r := e.requests[key]
 	if r == nil || r.cancel == nil {
@@ -154,7 +154,7 @@ func (e *Endpoint) answer(ctx context.Context, r *request) {
 		e.abandon(r)
 		return
 	}
-	// Small replies are exempt from MaxBytes, because MaxRequests bounds their total.
+	// Small replies are exempt from MaxBytes, because MaxRequests already bounds their total size.
 	if len(reply) > partBytes && s.bytes-r.bytes+len(reply) > s.MaxBytes {
 		kind, reply = kindFailure, e.errors.encode(fmt.Errorf("%w: %w", ErrReplyDropped, s.busy()))
 	}

@@ -26,7 +26,7 @@ const (
 	// See stamp.go.
 	kindStamp = 9  // the first frame of a batch
 	kindToken = 10 // the first frame of an acknowledgement; the id is the token
-	kindStale = 11 // in an acknowledgement: the batch had no effect; the id is the uptime in ns
+	kindStale = 11 // in an acknowledgement: the batch had no effect; the id is the receiver's uptime in ns
 
 	kindOneWay = 12 // in an acknowledgement: the receiver's own batches don't reach the sender
 )
