@@ -17,8 +17,8 @@ const maxAnswerBytes = 16 << 20
 const checkAddress = "see that the address is that of admin.Handler, as in " +
 	"http://HOST:PORT/raft. If a proxy asks to sign in, put its token into " + headerVariable
 
-// refusalOf returns nil if the response may be a member's report of success. Otherwise it closes
-// the response.
+// refusalOf returns the failure that a response reports, and closes the response. If the response may be a member's
+// report of success, refusalOf returns nil and leaves it open.
 func refusalOf(addr string, response *http.Response) *failure {
 	isPage := strings.Contains(response.Header.Get("Content-Type"), "html")
 	code := response.StatusCode

@@ -83,7 +83,8 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if err != nil {
 		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
 	}
-	out := bufio.NewWriter(w) // keeps a write error that the reader may drop with the last bytes
+	// VerifyExport may ignore a write error that comes with the last bytes. out remembers the error for Flush.
+	out := bufio.NewWriter(w)
 	err = store.VerifyExport(io.TeeReader(named, out))
 	if err := out.Flush(); err != nil {
 		return err

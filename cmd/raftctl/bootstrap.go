@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// bootstrapTime is the default --timeout of raftctl bootstrap. The order to bootstrap expires when the command stops
+// bootstrapTime is the default --timeout of raftctl bootstrap. The request to bootstrap expires when the command stops
 // waiting.
 const bootstrapTime = time.Minute
 

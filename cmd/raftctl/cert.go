@@ -163,7 +163,7 @@ func (t *tool) certificateCommand() *cobra.Command {
 	return v.flags(c)
 }
 
-// checkReplaced returns an error if dir already has a certificate for other names.
+// checkReplaced returns an error if dir already has a certificate whose names differ from n.
 func checkReplaced(dir string, n names) error {
 	old, err := namesIn(dir)
 	if errors.Is(err, fs.ErrNotExist) {

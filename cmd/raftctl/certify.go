@@ -47,7 +47,7 @@ func loadSigner(name, dir string) (*signer, error) {
 	return s, nil
 }
 
-// extend appends to the chain each of the given certificates that has signed the chain's last certificate.
+// extend lengthens the signer's chain. It appends each given certificate that has signed the last one in the chain.
 func (s *signer) extend(with []*x509.Certificate) {
 	for _, c := range with {
 		last := s.chain[len(s.chain)-1]
@@ -71,8 +71,8 @@ func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
 	return chain, key, err
 }
 
-// limit returns the time until which peers that trust roots accept this signer's certificates. It verifies a trial
-// certificate that outlives the signer, so the result is the expiry of an authority in the chain.
+// limit returns the time until which peers accept this signer's certificates, if the peers trust the given roots. It
+// verifies a trial certificate that is valid for 1,000 years, so the result is the expiry of an authority in the chain.
 func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	trial, _, err := s.issue(n, time.Now().AddDate(1000, 0, 0))
 	if err != nil {
@@ -99,8 +99,8 @@ func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool
 	return roots, !errors.Is(err, certs.ErrUntrusted), nil
 }
 
-// certify writes a new certificate and its key, and ca.crt unless that trusts the authority. The
-// certificate ends no later than its authorities. Nothing is written if peers would refuse it.
+// certify writes a new certificate and its key. It also writes ca.crt, unless that file already trusts the authority.
+// The certificate expires no later than its authorities. Nothing is written if peers would refuse the certificate.
 func certify(dir, authority string, n names, end time.Time) error {
 	s, err := loadSigner(authority, dir)
 	if err != nil {

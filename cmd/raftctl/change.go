@@ -66,8 +66,8 @@ func (c change) isMadeIn(s status) bool {
 	return len(s.Members) > 0
 }
 
-// absentFrom returns the IDs to remove that are not members. That is no error, because a removal may be repeated,
-// unless an ID differs from a member's only in upper and lower case.
+// absentFrom returns the IDs that the change removes although they are not members. Such IDs are allowed, so that a
+// removal can be repeated. But an ID that differs from a member's ID only in case is an error.
 func (c change) absentFrom(s *status) (absent []string, err error) {
 	for _, p := range c["remove"] {
 		id := string(p.ID)

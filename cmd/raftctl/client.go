@@ -39,7 +39,7 @@ const (
 type client struct {
 	addrs    []string                 // stripped of credentials, so that no message shows them
 	users    map[string]*url.Userinfo // by address
-	group    string                   // if empty, the only group at each address, or a whole Host
+	group    string                   // empty to address a whole Host, or a member that runs a single group
 	named    *namedGroup              // nil unless the group belongs to a cluster
 	header   string
 	ca       string // the file of the authorities for HTTPS
@@ -47,7 +47,7 @@ type client struct {
 	deadline time.Time // when the timeout ends
 	http     *http.Client
 	// guide is the most up-to-date status so far. Its labels give the URLs of the other members, so raftctl top keeps
-	// working after all named addresses have gone.
+	// working even if none of the addresses on the command line answers any more.
 	guide *replica
 
 	diverged bool // a backup may come from a member whose state has diverged
@@ -122,7 +122,7 @@ func (c *client) parseAddrs() error {
 			a = "http://" + a
 		}
 		u, err := url.Parse(strings.TrimRight(a, "/"))
-		// The message does not quote the address: there is no telling where a password in it ends.
+		// The error does not quote the address, because a password in a malformed URL can't be removed reliably.
 		if err != nil || u.Host == "" || strings.ContainsAny(a, "?# ") ||
 			strings.Contains(u.EscapedPath(), "@") {
 			return failed(fmt.Errorf("address %d is not a URL such as http://10.0.0.1:8080/raft", i+1),

@@ -25,7 +25,8 @@ type clusterClient struct {
 	id      string
 }
 
-// findCluster returns nil unless the first address to answer is that of a cluster.
+// findCluster returns a client for the cluster at the first address that answers. It returns nil if that address does
+// not belong to a cluster.
 func (c *client) findCluster(ctx context.Context) *clusterClient {
 	found, _ := c.askForCluster(ctx)
 	return found

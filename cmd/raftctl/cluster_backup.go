@@ -82,7 +82,7 @@ func (t *tool) toBackUp(
 		switch name := raft.GroupID(g.Name); g.State {
 		case adminjson.Deleting:
 		case adminjson.Creating:
-			// A staged group is listed after the one that it is to replace.
+			// A group that is staged for a restore is listed after the group that it will replace.
 			name = raft.GroupID(clusterdir.RealName(g.Name))
 			if _, old := groups[name]; !old && hasProblem(g, adminjson.Restoring) {
 				groups[name] = g
@@ -106,8 +106,8 @@ func hasProblem(g adminjson.ClusterGroup, kind string) bool {
 
 var errExcepted = errors.New("--except names it")
 
-// downloadCluster writes an archive of all groups that exist from its beginning to its end. It
-// goes on without those that fail, and then returns an [incomplete].
+// downloadCluster writes an archive of the groups that exist throughout the download. It skips the groups whose backup
+// fails, and in that case returns an [incomplete].
 func (t *tool) downloadCluster(
 	ctx context.Context, c *clusterClient, flags backupFlags, w io.Writer,
 ) error {
@@ -142,7 +142,7 @@ func (t *tool) downloadCluster(
 		case ctx.Err() != nil:
 			return backupfile.Fatal
 		case groups[name].State == adminjson.Creating: // it has no data yet
-		case groups[name].State == health.Unavailable: // the directory group may not list it as ready
+		case groups[name].State == health.Unavailable: // the lookup may have missed the group, although it exists
 		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
 			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
 			return backupfile.Gone
@@ -191,8 +191,8 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	return err
 }
 
-// groupDeadline returns the deadline for one of several groups, so that it can't starve the others. A group that hangs
-// in its snapshot looks like a large one, so each gets half of the remaining time.
+// groupDeadline returns the deadline for the backup or restore of one of several groups. Each group gets half of the
+// remaining time. A large group may need that much, and a hung group looks the same but must not starve the others.
 func (c *client) groupDeadline(groups int) time.Time {
 	if groups == 1 {
 		return c.deadline
@@ -247,8 +247,9 @@ func (c *clusterClient) download(
 // breakdownPause is the interval between health checks of a group whose backup has not begun.
 const breakdownPause = 5 * time.Second
 
-// awaitBreakdown returns an error if the cluster reports a group as unavailable twice in a row, and nil once its backup
-// has begun. A timeout would not do, because a large snapshot takes long.
+// awaitBreakdown watches a group whose backup has been requested. It returns an error if the cluster reports the group
+// as unavailable twice in a row, and nil once the first bytes arrive. A timeout can't replace this check, because a
+// large snapshot takes long.
 func (c *clusterClient) awaitBreakdown(
 	ctx context.Context, name string, stale bool, written *meter,
 ) error {

@@ -92,7 +92,7 @@ func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string,
 	}
 	order := url.Values{"name": args}
 	if discard {
-		order.Set("discard-events", "true") // a process of release 7 refuses the parameter
+		order.Set("discard-events", "true") // set only if needed, because release 7 rejects this parameter
 	}
 	if err := c.postChange(ctx, "delete", order); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (t *tool) drainProcess(
 	order := url.Values{"id": {string(id)}, "retire": {strconv.FormatBool(retire)}}
 	goal := "has no replicas, and no vote in the directory"
 	if leaders {
-		order.Set("leaders", "true") // the release 8c3307c8 refuses the parameter
+		order.Set("leaders", "true") // set only if needed, because release 6 rejects this parameter
 		goal = "leads no group"
 	}
 	if err := c.postChange(ctx, "drain", order); err != nil {
@@ -193,7 +193,7 @@ func (t *tool) awaitEmpty(
 		p, others := processOf(&v, id)
 		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
-			p.Replicas++ // count a move that began before the drain
+			p.Replicas++ // a move that began before the drain is about to add a replica
 		}
 		left, what, marked := p.Replicas, "replicas", p.Drained
 		if leaders {

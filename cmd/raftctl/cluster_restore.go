@@ -21,7 +21,8 @@ import (
 // A working group is restored in place. Any other group is staged: the cluster bootstraps a hidden group, which takes
 // over the name once it has the data.
 
-// maxPadding is how many entries a backup may be ahead of a group for a restore in place, which pads the log up to it.
+// maxPadding is how many entries a backup may be ahead of an existing group, and still be restored into that group.
+// Such a restore pads the group's log up to the backup's index.
 const maxPadding = 10_000
 
 // clusterRestore is one run of the command restore in a cluster.
@@ -135,8 +136,8 @@ func (r *clusterRestore) match(
 	return err
 }
 
-// look fetches the list of groups. If founded is true, it waits for the new directory group to reach the format version
-// that supports staging.
+// look fetches the list of groups. founded is true if the cluster was just bootstrapped. look then waits until the
+// directory group's format version supports staged groups.
 func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	list, err := r.groups(ctx, url.Values{})
 	for end := time.Now().Add(answerTime); founded && err == nil && !list.Stages &&
@@ -211,7 +212,7 @@ func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 	return f
 }
 
-// confirm checks that a staged group has got its name.
+// confirm checks that the name of a restored group now resolves to the staged group g.
 func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) error {
 	now, err := r.lookup(ctx, g.Name)
 	if err == nil && now.Group != g.Group {
@@ -236,7 +237,7 @@ func (r *clusterRestore) target(
 			return g, false, err
 		}
 	}
-	// The new group's indexes follow those of the old one, as far as they are known.
+	// The new group's log starts after the backup's last index, and after the old group's last known applied index.
 	index := fmt.Sprint(uint64(max(last, old.Applied)))
 	g, _, err = call(ctx, r.client, request{
 		path: "/cluster/stage", parameters: url.Values{"name": {name}, "index": {index}}, host: true,

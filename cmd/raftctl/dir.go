@@ -78,7 +78,7 @@ type damage struct {
 	Next  string `json:"next"`
 }
 
-// inspect reads a directory. With all it verifies every snapshot.
+// inspect reads a member's data directory. If all is true, it verifies every snapshot.
 func inspect(dir string, all bool) (*directory, error) {
 	var logged []string
 	r, err := datadir.Inspect(dir, all, slog.New(&notes{list: &logged}))
@@ -128,7 +128,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			costs += ", but raftctl dir export gets the state up to entry " +
 				raft.LogID(d.Snapshots[0].Last).String()
 		}
-		what, _, _ := strings.Cut(err.Error(), ". Keep the directory") // startEmpty replaces that advice
+		what, _, _ := strings.Cut(err.Error(), ". Keep the directory") // startEmpty replaces the advice in the error
 		d.Damage = append(d.Damage, damage{what, costs, startEmpty})
 	}
 	if err := r.CoveredError; err != nil {

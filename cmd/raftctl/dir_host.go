@@ -19,7 +19,7 @@ type hostDirectory struct {
 	LogBytes  int64        `json:"log_bytes"`
 	LiveBytes int64        `json:"live_bytes"`
 	Groups    []*directory `json:"groups"`
-	Damage    []damage     `json:"damage"` // the damage to the shared log if any, or else to all groups
+	Damage    []damage     `json:"damage"` // the damage to the shared log or, if that is intact, to the groups
 	Notes     []string     `json:"notes,omitempty"`
 }
 
@@ -64,7 +64,7 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 	return h, nil
 }
 
-// inspectGroup reads the directory of a member, or the group of --group in that of a Host.
+// inspectGroup reads the data directory of a member. If dir belongs to a Host, it reads the group that --group names.
 func (t *tool) inspectGroup(dir string, all bool) (*directory, error) {
 	if !datadir.IsHost(dir) {
 		d, err := inspect(dir, all)

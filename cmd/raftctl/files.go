@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// newFile creates a file with what write writes. The file appears when it is complete and durable.
+// newFile creates a file, and calls write to fill it. The file appears only when it is complete and durable.
 func newFile(name string, write func(io.Writer) error) (bytes int64, err error) {
 	if _, err := os.Lstat(name); err == nil {
 		return 0, failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
@@ -49,7 +49,7 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
 }
 
-// writeFile writes a file that only its owner can read. It replaces an older one as a whole.
+// writeFile writes a file that only its owner can read. It atomically replaces an existing file.
 func writeFile(name string, data []byte) error {
 	_, err := replaceFile(name, func(w io.Writer) error {
 		_, err := w.Write(data)

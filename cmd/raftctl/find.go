@@ -52,7 +52,8 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	guide, ids := c.guide, map[string]raft.PeerID{}
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
-	if base, ok := clusterOfDirectory(guide); ok { // the directory group's labels point to whole processes
+	if base, ok := clusterOfDirectory(guide); ok {
+		// The URLs in the directory group's labels address whole processes, so build the members' URLs instead.
 		for _, id := range guide.members() {
 			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
 				tried[id], finder.addrs = true, append(finder.addrs, addr)
@@ -79,9 +80,11 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	return finder, ids
 }
 
-// mayFollow returns an error if raftctl must not follow the URL in a member's label, which it has read at the URL from.
+// mayFollow returns an error if raftctl must not follow the URL in a member's label. from is the URL at which raftctl
+// has read the label.
+//
 // A member writes its own labels, so the URL must have the same host as the member's Raft address. Except on loopback,
-// no secret is sent there in plain text, even if the operator has sent it that way to the first address.
+// no secret is sent to the URL in plain text, even if the operator chose plain HTTP for the first address.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
@@ -106,8 +109,9 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	return nil
 }
 
-// ignoreStaleAddrs turns the silent addresses into notes if some members were found through labels, and all members
-// have answered. Such addresses are left over from replaced machines.
+// ignoreStaleAddrs stops treating the addresses that did not answer as problems, and only notes them. It does so if all
+// members have answered, and some were found through labels. The silent addresses are then left over from replaced
+// machines.
 func (v *view) ignoreStaleAddrs() {
 	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.hosts, func(h *host) bool { return h.found }) {
 		return

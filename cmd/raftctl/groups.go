@@ -23,7 +23,7 @@ type groupFilter struct {
 	problems               bool
 }
 
-// check accepts the states of Hosts and those of a cluster.
+// check returns an error if the filter names a state that neither a Host's groups nor a cluster's groups can have.
 func (f *groupFilter) check() error {
 	return health.CheckStates(slices.DeleteFunc(slices.Clone(f.states),
 		func(state string) bool { return slices.Contains(clusterhealth.States, state) }))
@@ -46,8 +46,8 @@ type groupList struct {
 	noAnswers []string
 }
 
-// listedGroup is the row of a whole group. Unlike a Host's row it has no role, and it has these
-// fields even if they are zero.
+// listedGroup is the row of a whole group in raftctl groups. Unlike a Host's row, it has no role. It redeclares four
+// fields of GroupRow, so that the JSON includes them even if they are zero.
 type listedGroup struct {
 	adminjson.GroupRow
 	Term    raft.Term     `json:"term"`

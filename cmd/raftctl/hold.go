@@ -139,7 +139,7 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
 	v, err := t.forGroup(id, t.addrs).look(ctx)
 	if err != nil || v.best().Undelivered == 0 {
-		return nil // the plan explains why no replica answers
+		return nil // if no replica answers, the plan for the deletion reports that
 	}
 	next := "stop its writers, let its deliveries finish and repeat the command, or add --discard-events to lose the " +
 		"events, as you must if their delivery was removed from the program"

@@ -39,8 +39,8 @@ func without(groups []raft.GroupID, except []string) ([]raft.GroupID, error) {
 	return groups, nil
 }
 
-// clientsOf returns a client for each of the groups, which asks the leader first. It fails if a
-// group runs nowhere, or twice.
+// clientsOf returns a client for each of the groups. Each client asks its group's leader first. clientsOf fails if no
+// process runs a group, or if two different groups share a name.
 func (c *client) clientsOf(v *view, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
 	addrs := map[raft.GroupID][]string{}
 	var split []raft.GroupID
@@ -103,8 +103,8 @@ type backupFlags struct {
 	except         []string
 }
 
-// unheard returns the processes that are missing from the view, and whether they are enough to hide a whole group. If
-// they are not, they must not prevent a backup.
+// unheard returns the processes that are missing from the view, and whether they are enough to hide a whole group. A
+// backup may proceed if no whole group can be hidden.
 func (v *view) unheard() (names string, mayHide bool) {
 	fewest := 0 // the smallest number of voters in any group
 	for _, g := range v.groups {
@@ -114,7 +114,7 @@ func (v *view) unheard() (names string, mayHide bool) {
 	}
 	missing := v.unasked()
 	names = join(missing, ", ")
-	if len(v.silent) > len(missing) { // some are in no known group, so their IDs are unknown
+	if len(v.silent) > len(missing) { // some silent processes are in no known group, so only their addresses are known
 		names = strings.Join(slices.Sorted(maps.Keys(v.silent)), ", ")
 	}
 	return names, max(len(missing), len(v.silent)) >= max(fewest, 1)
@@ -174,8 +174,8 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	return nil
 }
 
-// restoreAll restores the groups of an archive. It verifies all of a file before it changes any
-// group. A pipe can be read only once, so there each member verifies its own part.
+// restoreAll restores the groups of an archive. If the archive is a file, restoreAll verifies it before changing any
+// group. A pipe can be read only once, so each member then verifies the backup that it receives.
 func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
 	groups, err := b.choose(raft.GroupID(t.group), except)
 	if err != nil {
@@ -211,7 +211,8 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 	})
 }
 
-// choose returns the groups of an archive to restore: the group only, if it is set, or else all that are not in except.
+// choose returns the groups of an archive to restore. If the argument only is set, that is the one group. Otherwise the
+// result has all groups that are not in except.
 func (b *backupInput) choose(only raft.GroupID, except []string) ([]raft.GroupID, error) {
 	groups, err := without(b.archive.Groups, except)
 	switch {

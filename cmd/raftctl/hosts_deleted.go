@@ -26,8 +26,8 @@ func (c *client) reports(ctx context.Context, v *view) balance.Cluster {
 	return all
 }
 
-// dropDeleted takes the replicas of deleted groups out of a view. It returns their groups, and a
-// function that reports whether another group has been deleted since.
+// dropDeleted removes the replicas of deleted groups from a view, and returns the IDs of those groups. The function
+// gone reports whether one of the remaining groups has been deleted since.
 func (c *client) dropDeleted(
 	ctx context.Context, v *view,
 ) (dropped []raft.GroupID, gone func(raft.GroupID) bool) {

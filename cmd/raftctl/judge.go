@@ -51,15 +51,16 @@ func (v *view) judge(wanted evidence) {
 				join(g.status.CatchingUp, ", "))}
 		}
 		g.State, g.Problems, g.Warnings = all.Judge()
-		if !v.detailed && !g.leads() && len(g.Problems) == 0 { // all members were asked
+		if !v.detailed && !g.leads() && len(g.Problems) == 0 {
+			// All members were asked and none reports a problem, yet none answered as the leader.
 			g.Problems = []finding{found("", health.Unconfirmed, "no leader has answered: ask again")}
 			g.State = health.Worse(g.State, health.Unconfirmed)
 		}
 	}
 }
 
-// mismatchedReplicas returns a finding for each replica whose report contradicts the others. A list of groups has no
-// origins, so in a view that is not detailed, any second leader may belong to another group.
+// mismatchedReplicas returns a finding for each replica whose report contradicts the others. A view that is not
+// detailed lacks the replicas' origins, so there a second leader may belong to another group of the same name.
 func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	if v.detailed {
 		list = g.competingLeaders()
@@ -77,8 +78,8 @@ func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	return list
 }
 
-// absent returns the finding for a member that has not reported on its group. In a detailed view there is none, because
-// the leader reports when it last heard each member.
+// absent returns the finding for a member that has not reported on its group. In a detailed view it returns the zero
+// finding, because the leader reports when it last heard each member.
 func (v *view) absent(id raft.PeerID) finding {
 	switch {
 	case v.detailed:
@@ -139,14 +140,14 @@ func (g *hostedGroup) witnessHasLog() bool {
 	return false
 }
 
-// doubt returns which of the wanted evidence a member lacks, or the zero finding.
+// doubt returns a finding if a member has not shown the wanted evidence that it works, and otherwise the zero finding.
 func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	switch r := g.of(id); {
-	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't report this to the leader
+	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't tell the leader what they have applied
 		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
 			r.Applied, g.committed())
 	case r == nil && v.detailed && !slices.Contains(g.Unconfirmed, id):
-		// It may have stopped a moment ago, and silence takes seconds to become a fault.
+		// The member may have stopped a moment ago, and the leader takes seconds to report it as silent.
 		ago, err := time.ParseDuration(g.status.memberWith(id).LastHeard)
 		if err == nil && v.at.Add(-ago).Before(wanted.since) {
 			return found(id, health.Unconfirmed, "not heard by the leader for %v: see that it runs, and "+
@@ -171,7 +172,7 @@ func (v *view) sound() bool {
 // problems returns one line for each problem. Groups that have the same problem share a line.
 func (v *view) problems() []string {
 	if len(v.hosts) == 0 {
-		return nil // nobody answers, which is an error
+		return nil // no process has answered, and the caller reports that as an error
 	}
 	lines := []string{}
 	if v.detailed {

@@ -92,7 +92,8 @@ func (t *tool) recoverCommand() *cobra.Command {
 	return yesFlag(c, &yes)
 }
 
-// finishRecovery checks a recovery that was decided, carries it out if it is confirmed, and prints the result.
+// finishRecovery validates a planned recovery with a dry run, carries it out if r.Changed is set, and prints the
+// result.
 func (t *tool) finishRecovery(r *recovery) error {
 	next, err := r.apply(true)
 	if errors.Is(err, raft.ErrBadConfiguration) {
@@ -222,7 +223,8 @@ func (d *directory) usable() bool {
 	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0 && !d.Witness
 }
 
-// counts reports whether the member is not a voter in c, or is a voter whose vote counts with this data directory.
+// counts reports false only if the member is a voter in c, and c does not count votes from this data directory's
+// incarnation.
 func (d *directory) counts(c *raft.Configuration) bool {
 	return !c.IsVoter(d.ID) || c.Counts(d.ID, d.report.HardState.Incarnation)
 }
@@ -276,7 +278,8 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 		n := 0
 		for _, d := range r.Directories {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
-			// A witness whose log starts after the survivor's ends would be elected, but could bring nobody up to date.
+			// Don't count a witness if there is a gap between the end of the survivor's log and the start of its own.
+			// It would be elected, but could bring no member up to date.
 			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
 			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++
@@ -292,7 +295,7 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 	return strings.Join(slices.Compact(here), ", ")
 }
 
-// strangersToSurvivor returns the new voters that don't know the chosen survivor as a voter.
+// strangersToSurvivor lists the remaining voters whose own configuration does not have the survivor as a voter.
 func (r *recovery) strangersToSurvivor() string {
 	var ids []string
 	for _, d := range r.Directories {

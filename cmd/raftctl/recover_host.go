@@ -117,7 +117,8 @@ func (r *hostRecovery) decide(except []string) error {
 	}
 	for _, g := range groups {
 		one := &recovery{Directories: replicas[g]}
-		if err := one.checkSameGroup(); err != nil { // then a whole directory may be the wrong one
+		if err := one.checkSameGroup(); err != nil {
+			// Fail the whole recovery, because the operator may have named a wrong directory.
 			return failed(fmt.Errorf("group %s: %w", g, err), "name only directories that ran together. "+
 				"If they did, leave the group out with --except, and recover it with --group")
 		}
@@ -141,7 +142,7 @@ func (r *hostRecovery) decide(except []string) error {
 	return nil
 }
 
-// refuseIfRunning fails if a process answers that has one of the groups: it is not lost.
+// refuseIfRunning fails if a running process has one of the groups to recover, because that process is not lost.
 func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	if c.connect() != nil {
 		return nil

@@ -14,7 +14,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// findRemovedWitnesses marks the witnesses that only another member's log still lists.
+// findRemovedWitnesses marks a data directory as a witness's if its own configuration no longer lists the member, but
+// another directory's configuration lists the member as a witness.
 func (r *recovery) findRemovedWitnesses() {
 	for _, d := range r.Directories {
 		_, member := d.report.Configuration.Peer(d.ID)
@@ -44,7 +45,8 @@ func (r *recovery) chooseWitness() {
 	}
 }
 
-// recoverFromBackup makes the directory dirs[0] of the only voter from a backup and the log of the witness in dirs[1].
+// recoverFromBackup creates the data directory dirs[0] for the group's only voter. It combines a backup with the log of
+// the witness in dirs[1].
 func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string, voters []raft.Peer, yes bool) error {
 	if len(dirs) != 2 || len(voters) != 1 {
 		return failed(errors.New("--backup needs a new directory, the directory of the witness, and one --voter"),

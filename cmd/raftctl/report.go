@@ -120,7 +120,8 @@ func (r *groupReport) conclusion() (lines []string) {
 			health.Size(w.Bytes), limit))
 	}
 	for _, f := range r.group.Warnings {
-		if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // skip that warning if the member has answered itself
+		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
+			// An Unreported warning is skipped if raftctl has the member's own report.
 			lines = append(lines, "warning: "+f.String())
 		}
 	}

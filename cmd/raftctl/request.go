@@ -27,14 +27,14 @@ const (
 type request struct {
 	path       string
 	parameters url.Values
-	upload     *upload // nil: the parameters are the body
+	upload     *upload // if nil, the parameters are sent as the body
 	harmless   bool    // the request changes nothing, so a lost response does not matter
 	host       bool    // the request is for a whole Host, not for a group
 	// before, if set, may veto the request, given the status of the member that is about to receive it.
 	before func(*status) error
 }
 
-// unconfirmed is the failure of a request that a member may have carried out.
+// unconfirmed returns the error for a request that a member may or may not have carried out.
 func (r *request) unconfirmed(err error) error {
 	if r.harmless {
 		return failed(err, "repeat the command")
@@ -77,7 +77,7 @@ func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc
 func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
 	body, err := c.postToNamed(ctx, r)
 	if f, ok := errors.AsType[*failure](err); ok && f.local && f.Changed == "no" && !r.host {
-		if others := c.others(ctx); len(others.addrs) > 0 { // a learner refuses, and knows the voters
+		if others := c.others(ctx); len(others.addrs) > 0 { // a learner refuses changes, but knows the voters
 			return others.postToNamed(ctx, r)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 		if f.Changed != "no" || !f.local {
 			return nil, f
 		}
-		if refused == nil || s != nil { // a member's reason says more than a proxy's
+		if refused == nil || s != nil { // prefer the error of a member to the error of a proxy
 			refused = f
 		}
 	}
@@ -133,10 +133,12 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 	return nil, c.unanswered(silent)
 }
 
-// probe fetches the status at addr, and fails if the process is frozen. That must be known before a request is sent: a
-// frozen process accepts it and may execute it later, so no other member could be tried. left is the number of
-// addresses that share the remaining time. probe also fails if addr is a Host, and --group names none of its groups.
-// After any other error, it returns a nil status and no error.
+// probe fetches the status at addr before a request is sent there. left is the number of addresses that share the
+// remaining time.
+//
+// probe fails if the process is frozen. Such a process would accept the request and might execute it later, so raftctl
+// could not try another member. probe also fails if addr is a Host, and --group names none of its groups. After any
+// other error, it returns a nil status and no error.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {

@@ -173,8 +173,8 @@ func (u *upload) progress(context.Context) string {
 	return line
 }
 
-// offer is a reader that can be withdrawn until its first read. Package http may still read the
-// body of a request after that was refused.
+// offer is a reader that can be withdrawn until its first read. It is needed because package http may still read a
+// request's body after the server has refused the request.
 type offer struct {
 	r     io.Reader
 	state atomic.Int32 // 0 at first, then taken or withdrawn

@@ -78,8 +78,8 @@ func (s *status) asHost(addr string) *host {
 // verdict. Leaders usually hear from each member ten times a second.
 const silence = 2 * time.Second
 
-// verdict returns the member's verdict. If its release gives none, the problems are gathered from
-// the rest of its status.
+// verdict returns the member's health verdict. If the member's release reports none, verdict derives the problems from
+// the rest of the status.
 func (s *status) verdict() *adminjson.Health {
 	if s.Health != nil {
 		return s.Health

@@ -108,14 +108,14 @@ func (c *client) lookAtHosts(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// merge sorts what the processes have said by group, and judges each group.
+// merge collects the processes' reports by group, and computes each group's health verdict.
 func (v *view) merge() {
 	byGroup := map[raft.GroupID][]*replica{}
 	for _, h := range v.hosts {
 		for _, r := range h.replicas {
 			id := r.Group
 			if v.detailed {
-				id = "" // an answer from another group is a problem of the one that was meant
+				id = "" // keep all answers together, so that one from a wrong group is reported as a mismatch
 			}
 			r.host, byGroup[id] = h, append(byGroup[id], r)
 		}

@@ -60,7 +60,7 @@ func (t *tool) showProgress(ctx context.Context, line func(context.Context) stri
 				return
 			case <-time.After(progressInterval):
 			}
-			text := printable(line(ctx)) // cut short below: a line that wraps can't be erased
+			text := printable(line(ctx)) // truncated below, because a line that wraps can't be erased
 			fmt.Fprintf(t.messages, "%s%v  %.70s", eraseLine, time.Since(begin).Truncate(time.Second), text)
 		}
 	})

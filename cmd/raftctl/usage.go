@@ -11,7 +11,7 @@ import (
 // refuseUnknown makes a misspelled subcommand an error. Cobra would print the help, and succeed.
 func refuseUnknown(c *cobra.Command) {
 	c.SuggestionsMinimumDistance = 2
-	c.Flags().SetInterspersed(false) // later flags belong to the command that was meant
+	c.Flags().SetInterspersed(false) // don't parse the flags that follow a misspelled subcommand
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
