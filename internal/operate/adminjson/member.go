@@ -66,7 +66,7 @@ type Membership struct {
 	ChangingTo string        `json:"changing_to,omitempty"`
 	CatchingUp []raft.PeerID `json:"catching_up,omitempty"`
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
-	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
+	// CaughtUpTo maps each peer in CatchingUp to the index of the newest entry on its disk.
 	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
 	// WitnessLog is reported by the leader, and by the witness itself.
 	WitnessLog *WitnessLog `json:"witness_log,omitempty"`
@@ -90,8 +90,8 @@ type Member struct {
 	Problems  []string   `json:"problems,omitempty"`
 }
 
-// WitnessLog is the size of the entries that a witness retains for a full voter that is down or behind, and the limit
-// on that size.
+// WitnessLog describes the entries that a witness retains for a full voter that is down or behind. It has their size,
+// and the limit on that size.
 type WitnessLog struct {
 	Bytes int64 `json:"bytes"`
 	Limit int64 `json:"limit"`
