@@ -12,8 +12,9 @@ type address struct {
 	addr string
 }
 
-// findStaleAddresses finds the listed addresses at which some leader can't reach a member, and no leader can. It is not
-// enough that the process advertises another address, because the listed address may be a DNS name or a proxy.
+// findStaleAddresses finds the member addresses in the groups' configurations that no longer work. An address is stale
+// if its process advertises another one, and every leader that reports on the address finds the member down. The first
+// condition alone is not enough, because the configured address may be a DNS name or a proxy.
 func (p *planner) findStaleAddresses() {
 	p.staleAddresses = map[address]bool{}
 	for _, g := range filter(p.groups, (*group).membersKnown) {
@@ -33,8 +34,9 @@ func (p *planner) advertisesOtherAddr(m Member) bool {
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
-// predecessor returns the member of g that is still listed at the address of the process of, unless that member
-// advertises another address. A configuration can't list one address twice.
+// predecessor returns the member that g's configuration still lists at the address that the given process has now. It
+// ignores a member that advertises another address. The result matters because a configuration can't list one address
+// twice.
 func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	for _, m := range g.Members {
 		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
@@ -64,7 +66,8 @@ func (p *planner) readdress(g *group) {
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
-		// While a predecessor has the address, this step would fail, and block the steps that replace the predecessor.
+		// Skip a member whose new address is still listed for another member. Its step would fail, and block the steps
+		// that replace the other member.
 		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}

@@ -54,8 +54,8 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	return p.plan(), nil
 }
 
-// lives returns the life IDs of a group that are not deleted yet, and the processes that have such a replica. If no
-// process has one, the life IDs come from the tombstones of replicas that moved away.
+// lives returns the life IDs under this group name that have no deletion record, and the processes that store a replica
+// with such a life ID. If no process stores one, the life IDs come from the tombstones of replicas that moved away.
 func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders []raft.PeerID) {
 	var moved []uint64
 	for _, p := range slices.Sorted(maps.Keys(c)) {
@@ -81,8 +81,9 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 	return lives[1:], holders // life ID 0 belongs to a replica that has only just joined
 }
 
-// checkVanished is for a group that is known only from tombstones. It returns an error if the group may run on
-// processes that have not answered, where it would keep serving until a later plan delivers the deletion record.
+// checkVanished checks a group of which the processes that answer have only tombstones. It returns an error if the
+// group may run on processes that have not answered. There the group would keep serving until a later plan delivers the
+// deletion record.
 func (p *planner) checkVanished() error {
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
@@ -98,11 +99,11 @@ func (p *planner) checkVanished() error {
 }
 
 // assignOrphans gives an empty replica the life ID of a deleted group of the same name, unless a new group uses the
-// name. A move leaves such a replica behind if its target restarts before the first entry. It has no life ID that a
-// deletion record could match, and no voters to ask.
+// name. A move leaves such a replica behind if the target process restarts before it receives the first entry. Nothing
+// else would delete the replica: it has no life ID to match a deletion record, and no voters to ask.
 func (c Cluster) assignOrphans(b notice.Board) {
 	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
-	for _, p := range c { // order: this only collects
+	for _, p := range c { // order: irrelevant, because the loop only fills maps
 		for i := range p.Groups {
 			switch view := &p.Groups[i]; {
 			case !b.Names(view.ID) || b.Deleted(view.ID, view.Life):
@@ -113,7 +114,7 @@ func (c Cluster) assignOrphans(b notice.Board) {
 			}
 		}
 	}
-	for view, p := range orphans { // order: each is changed by itself
+	for view, p := range orphans { // order: irrelevant, because each orphan is updated independently
 		if used[view.ID] {
 			continue
 		}
@@ -162,14 +163,16 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 	for _, m := range filter(newest.Voters(), func(m Member) bool { return !stores(m.ID) }) {
 		others = append(others, m.ID)
 	}
-	// During a change the voters are those of two configurations, and two may be a majority of one.
+	// During a membership change, Voters is the union of two configurations. Any two voters may then be a majority of
+	// one configuration.
 	if 2*len(others) > len(newest.Voters()) || newest.Changing && len(others) > 1 {
 		return fmt.Errorf("the voters %v could go on without the others: %s", others, needs)
 	}
 	return nil
 }
 
-// purge plans to delete the replicas of deleted groups on the process only, or on all processes if only is empty.
+// purge plans to delete the replicas of deleted groups. If the argument only is set, the plan is limited to that
+// process.
 func (p *planner) purge(only raft.PeerID) {
 	p.initialSteps = append(p.initialSteps, filter(p.deleted, func(s Step) bool {
 		return p.Cluster[s.From].Managed && (only == "" || s.From == only)

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// electable returns the voters that would keep the leadership: those with the highest priority, because a leader
-// transfers to any voter of a higher one. Drained processes and those in noLeaders are the last choice.
+// electable returns the voters that may become the leader. These have the highest priority, because any other leader
+// would transfer its leadership to them. Drained processes and those in noLeaders are the last choice.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -44,8 +44,8 @@ func (p *planner) setLeader(g *group, id raft.PeerID) {
 	g.Leader = id
 }
 
-// spreadLeaders balances the leader counts as far as the replicas allow, and puts no leader on the process except. It
-// plans at most one transfer for each group.
+// spreadLeaders balances the leader counts as far as the replicas allow, with at most one transfer for each group. If
+// except names a process, that process gets no leader.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
@@ -100,7 +100,8 @@ func (h *transferGraph) offer(at pair) *group {
 // fewer. It reports whether there was such a path.
 func (h *transferGraph) shiftOne() bool {
 	order := h.ascending(h.leaders)
-	// All searches share via: a process that a busier source has visited in vain can't help a less busy source.
+	// The searches from all sources share the map via. If a busier source found no path through a process, a less busy
+	// source won't find one either.
 	via := map[raft.PeerID]raft.PeerID{}
 	for _, source := range slices.Backward(order) {
 		if via[source] != "" {

@@ -200,7 +200,7 @@ type Cluster map[raft.PeerID]*Process
 
 // Notices merges the drain and deletion records of all processes.
 func (c Cluster) Notices() (all notice.Board) {
-	for _, p := range c { // order: merging does not depend on it
+	for _, p := range c { // order: irrelevant, because merging is commutative
 		if p.Notices == nil {
 			continue
 		}
@@ -213,7 +213,7 @@ func (c Cluster) Notices() (all notice.Board) {
 
 // Heed applies the drain and deletion records in b to the reports, so that plans and checks respect them.
 func (c Cluster) Heed(b notice.Board) {
-	for id, p := range c { // order: each is changed by itself
+	for id, p := range c { // order: irrelevant, because each process is updated independently
 		p.State = b.State(id)
 	}
 	c.assignOrphans(b)
@@ -221,7 +221,7 @@ func (c Cluster) Heed(b notice.Board) {
 
 // KeepsNotices reports whether any process can store drain and deletion records.
 func (c Cluster) KeepsNotices() bool {
-	for _, p := range c { // order: any one will do
+	for _, p := range c { // order: irrelevant, because any match gives the same result
 		if p.Notices != nil {
 			return true
 		}
@@ -229,7 +229,8 @@ func (c Cluster) KeepsNotices() bool {
 	return false
 }
 
-// votersInZone counts the voters, apart from leaving, that are in the same zone as the process of.
+// votersInZone counts the voters of g that share a zone with the process named by of. It does not count the voter named
+// by leaving.
 func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	if c[of] == nil || c[of].Zone == "" {
 		return 0
@@ -242,7 +243,7 @@ func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	return n
 }
 
-// guessesZone reports whether the process to has a zone, and a voter whose zone is unknown might share it.
+// guessesZone reports whether the target process has a zone, and might share it with a voter whose zone is unknown.
 func (c Cluster) guessesZone(g *Group, to, leaving raft.PeerID) bool {
 	return c[to].Zone != "" && slices.ContainsFunc(g.Members, func(m Member) bool {
 		return !m.Learner && m.ID != leaving && c[m.ID] == nil
@@ -275,7 +276,7 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	switch err := c.checkTarget(g, to); {
 	case err != nil:
 		return err
-	case source.Learner, g.Down(from): // the group loses no working voter, so any zone is a gain
+	case source.Learner, g.Down(from): // no working voter is moved, so any zone is acceptable
 	case c[from] != nil && c[from].Zone == c[to].Zone:
 	case c.guessesZone(g, to, from):
 		return errNoZone
@@ -323,7 +324,7 @@ func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 	return nil
 }
 
-// check is CheckMove, or CheckAdd if there is no source.
+// check calls CheckMove, or CheckAdd if from is empty.
 func (c Cluster) check(g *Group, from, to raft.PeerID) error {
 	if from == "" {
 		return c.CheckAdd(g, to)

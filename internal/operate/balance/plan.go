@@ -39,7 +39,7 @@ type Step struct {
 	Group    raft.GroupID
 	From, To raft.PeerID
 	Voters   int
-	AnyTo    bool // To is the planner's choice
+	AnyTo    bool // the planner has chosen To, so another target may be substituted
 	Life     uint64
 }
 
@@ -56,8 +56,8 @@ type Load struct {
 	ReplicasAfter, LeadersAfter int
 }
 
-// Plan is the result of planning. The steps of one group are in order. It depends on nothing but
-// the reports, so operators who see the same make the same plan.
+// Plan is the result of planning. The steps of each group are in order. A plan depends only on the processes' reports,
+// so operators who get the same reports make the same plan.
 type Plan struct {
 	Steps   []Step
 	Skipped []Skip
@@ -65,8 +65,8 @@ type Plan struct {
 	Repairs bool // some steps replace or add a missing voter, see [Cluster.Repair]
 }
 
-// Rebalance evens out the numbers of leaders. With replicas it first ends all drains, spreads the
-// voters over the zones, and evens out the numbers of replicas.
+// Rebalance evens out the numbers of leaders. If replicas is true, it first ends all drains, spreads the voters over
+// the zones, and evens out the numbers of replicas.
 func (c Cluster) Rebalance(replicas bool) Plan {
 	p := c.newPlanner()
 	groups := p.changeable(p.groups, "")
@@ -147,7 +147,7 @@ type group struct {
 	views          views
 	forked         bool // the replicas form more than one group, see views.split
 	originalLeader raft.PeerID
-	displaced      bool          // the original leader's replica moves, so any voter may succeed it
+	displaced      bool          // the original leader's replica is moved away, so any voter may become the leader
 	holders        []raft.PeerID // the processes that have a replica, members or not
 	steps          []Step
 	skipped        error
@@ -260,8 +260,8 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	})
 }
 
-// planCleanup plans the steps that clean up after interrupted moves and lost disks, on the process only, or on all
-// processes if only is empty.
+// planCleanup plans the steps that clean up after interrupted moves and lost disks. If the argument only is set, the
+// cleanup is limited to that process.
 func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	if !g.membersKnown() {
 		return

@@ -11,7 +11,8 @@ import (
 
 // Goal is the desired state of a self-repairing cluster.
 type Goal struct {
-	// Voters says how many voters each group should have. Other groups are left alone.
+	// Voters maps each group to the number of voters that it should have. Groups that are not in the map are left
+	// alone.
 	Voters map[raft.GroupID]int
 	// States has the processes that are drained or retired. They lose their replicas.
 	States map[raft.PeerID]notice.State
@@ -86,8 +87,9 @@ func (p *planner) followDrains(goal Goal) {
 	}
 }
 
-// trustAddresses marks every listed address as stale that differs from the one the process advertises. A cluster uses
-// only advertised addresses, and its replicas find a moved process by themselves, so no leader would report it as down.
+// trustAddresses marks a configured address as stale whenever its process advertises another address. That is right in
+// a cluster, which uses only advertised addresses. It is also necessary: the replicas find a moved process by
+// themselves, so no leader would report the process as down.
 func (p *planner) trustAddresses() {
 	for _, g := range p.groups {
 		for _, m := range filter(g.Members, p.advertisesOtherAddr) {
@@ -112,8 +114,9 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	return next
 }
 
-// replace plans to move the replica on from. It removes a voter before adding the replacement in two cases: the target
-// has that voter's address, or the replica has failed and can only be rebuilt on the same process.
+// replace plans to move the replica that is on the process from. Normally the new replica joins first. The old voter is
+// removed first if the target has that voter's address. It is also removed first if its replica has failed, and can be
+// rebuilt only on the same process.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	removable := func(id raft.PeerID) bool {
 		m, _ := g.Member(id)
@@ -158,7 +161,7 @@ func (g *group) unusable(id raft.PeerID) bool {
 }
 
 // failure returns an error if at least half of the voters are broken. The cause is then unlikely to be one machine, and
-// their data is all that the group has.
+// replacing the voters could destroy the group's only data.
 func (g *group) failure() error {
 	broken := filter(g.Voters(), func(m Member) bool {
 		return g.views[m.ID] != nil && g.views[m.ID].Broken(m.ID)

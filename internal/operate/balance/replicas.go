@@ -131,8 +131,9 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	return errors.New(text)
 }
 
-// Substitute returns the best other target for a move or addition whose planned target has failed. replicas holds the
-// counts after the plan. Unless the source is drained or down, the move must still improve the balance.
+// Substitute returns the best other target for a move or addition whose planned target has failed. replicas is the
+// number of replicas that each process has after the plan. Unless the source is drained or down, the move must still
+// improve the balance.
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
@@ -143,7 +144,7 @@ func (c Cluster) Substitute(
 	}), replicas)
 }
 
-// spreads reports whether a move takes a voter to a zone with fewer of them.
+// spreads reports whether a move takes a voter to a zone that has fewer of the group's other voters.
 func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {
 	return c.votersInZone(g, to, from) < c.votersInZone(g, from, from)
 }
@@ -189,7 +190,7 @@ func (p *planner) spreadReplicas(groups []*group) {
 	for _, g := range filter(groups, func(g *group) bool { return g.Incoming() != "" }) {
 		for _, from := range slices.Backward(p.ascending(p.replicas)) {
 			if to := g.Incoming(); p.improves(g, from, to) {
-				p.move(g, from, to) // prefer a target that has already copied data
+				p.move(g, from, to) // finish an interrupted move, because its target has already copied data
 				break
 			}
 		}

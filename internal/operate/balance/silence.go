@@ -6,14 +6,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// usualVoters is the assumed size of a group if no group was seen. A drain or deletion is complete only when no replica
-// is left, but silent processes may hide a whole group. Such a group is assumed to be as large as the smallest one
-// seen.
+// usualVoters is the assumed size of a group if no process has reported any group.
+//
+// A drain or a deletion is complete only when no replica is left, but all replicas of a group may be on processes that
+// don't answer. Such a group is assumed to have as many voters as the smallest reported group.
 
 const usualVoters = 3
 
-// CheckAbsence returns an error if a process that has not answered may be a member of a group,
-// although no answer says so. silent is how many addresses have not answered.
+// CheckAbsence returns an error if the process id has not answered, and may be a member of a group without any report
+// showing it. silent is the number of addresses that have not answered.
 func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	if c[id] != nil {
 		return nil // the process has reported its replicas
@@ -48,8 +49,9 @@ func silentAddressesAdvice(addresses int) string {
 		"ones that are gone for good", addresses)
 }
 
-// configurationIsLatest reports whether no configuration later than the reported one can be committed. A later one
-// would be stored on a majority of the reported voters.
+// configurationIsLatest reports whether the reported configuration is known to be the newest committed one. That holds
+// if the leader has answered, or a majority of the voters has. A majority would store any later committed
+// configuration.
 func (g *group) configurationIsLatest() bool {
 	voters := g.Voters()
 	answered := filter(voters, func(m Member) bool {

@@ -27,8 +27,8 @@ func (v views) split() bool {
 	return false
 }
 
-// viable reports whether a replica leads, or a majority shares its configuration. Removed replicas never form such a
-// majority, because the change that replaced their configuration has reached a majority of it.
+// viable reports whether a replica leads, or a majority of its voters has the same configuration. Removed replicas
+// never form such a majority, because a majority of their voters has stored the change that removed them.
 func (v views) viable(id raft.PeerID) bool {
 	own := v[id]
 	if !own.Has(id) {
@@ -68,9 +68,9 @@ func (g *Group) otherSide(replica *Group) bool {
 		(g.Recovered() || replica.Recovered())
 }
 
-// Recovery returns the "recovery" parameter for a request to delete the replica on a process. With it, the process
-// refuses if the replica is from the other side of a forced recovery. The result is empty if the process does not
-// support the parameter, or has reported no data.
+// Recovery returns the "recovery" parameter for a request to delete the replica on a process. The parameter makes the
+// process keep a replica that a forced recovery has separated from the group. The result is empty if the process does
+// not support the parameter, or has reported no data.
 func (c Cluster) Recovery(g *Group, on raft.PeerID) string {
 	if view := c[on].view(g.ID); view != nil && view.Recovery != "" && !view.Empty {
 		return g.Recovery
