@@ -27,7 +27,7 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 			return nil, fmt.Errorf("no process that answers has the group %q", id)
 		case g.State != adminjson.Unlisted:
 			continue
-		case directory.CheckName(g.Name) != nil: // a backup with this name could not be restored
+		case directory.CheckName(g.Name) != nil: // a backup of a group with an invalid name could not be restored
 			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
 		case taken && groups[string(holder)].State == adminjson.Unlisted:
 			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s: adopt one of them",

@@ -89,8 +89,8 @@ type RepairStatus struct {
 	Partitioned bool `json:"blind,omitempty"`
 }
 
-// Handle gives package admin the Monitor of a cluster without adding to the cluster's API. The
-// cluster embeds it, and it has no exported method.
+// Handle gives package admin the Monitor of a cluster without adding to the cluster's API. cluster.Cluster embeds a
+// Handle, which has no exported methods.
 type Handle struct{ held *Monitor }
 
 func (h Handle) monitor() *Monitor { return h.held }

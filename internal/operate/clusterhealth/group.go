@@ -57,8 +57,8 @@ type Group struct {
 	Doubt func(raft.PeerID) adminjson.Finding
 }
 
-// Judge returns the verdict on the whole group. It is degraded, not unavailable, if a follower has
-// failed. Members are unconfirmed only while nothing is known to be wrong.
+// Judge returns the verdict on the whole group. A failed follower makes the group degraded, not unavailable. Members
+// that were not seen to work are reported only if no fault is known.
 func (g *Group) Judge() (state string, problems, warnings []adminjson.Finding) {
 	if problems = g.faults(); len(problems) == 0 {
 		problems = g.doubts()
@@ -83,7 +83,8 @@ func (g *Group) faults() []adminjson.Finding {
 	}
 	list := slices.Clone(g.First)
 	for _, f := range g.merge(func(r Replica) []adminjson.Finding { return r.Problems }) {
-		// To its leader, a process that has lost the replica looks like one that is down.
+		// The leader can't tell a process that has lost its replica from one that is down, so prefer the finding that
+		// the replica is missing.
 		if missing := absence(f.Member); f.Kind == health.Silent && missing.Kind == KindMissing {
 			f = missing
 		}
@@ -132,7 +133,8 @@ func (g *Group) doubts() (list []adminjson.Finding) {
 		if g.Doubt != nil {
 			f = g.Doubt(id)
 		}
-		// The leader still counts a member that has just restarted as confirmed, so compare their terms and leaders.
+		// The leader may not have noticed yet that a member has restarted. So check that the member's own report has
+		// the same term and leader as the best report.
 		differs := slices.IndexFunc(g.Replicas, func(r Replica) bool {
 			return r.On == id && !r.Starting && (r.Term != g.Best.Term || r.Leader != g.Best.Leader)
 		})

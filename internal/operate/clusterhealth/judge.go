@@ -224,7 +224,7 @@ func (j *viewBuilder) judgeRepair() {
 	case j.Repair.Paused:
 		j.Repair.Waiting = ""
 		j.warn("", kindPaused, "repair and balancing are paused: raftctl resume ends that")
-	case j.starting != "": // there is nothing to repair, and no quorum to bring back
+	case j.starting != "": // no process has joined yet, so there is nothing to repair
 	case !j.quorum:
 		j.Repair.Waiting = "the directory has no quorum"
 	case j.status.Partitioned:

@@ -36,8 +36,9 @@ func (j *viewBuilder) judgeGroups() {
 	})
 }
 
-// judgeRestores adds a problem for each unfinished restore. It advises repeating the restore only if that loses
-// nothing: the directory group may have been rolled back, and the staged group may have served writes since.
+// judgeRestores adds a problem for each unfinished restore. It advises repeating the restore only if no data can be
+// lost. A restore may merely look unfinished because the directory group was rolled back, and the restored group may
+// have accepted writes since.
 func (j *viewBuilder) judgeRestores() {
 	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
 	for _, r := range j.reports {
@@ -130,13 +131,14 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		all.Members = g.Replicas
 	}
 	relevant := func(r Replica) Replica {
-		// The target of a move knows no leader until the leader first reaches it. That makes it unconfirmed, not
-		// faulty.
+		// The target of a move knows no leader until the leader first reaches it. Report such a replica as unconfirmed,
+		// not as faulty.
 		arriving := slices.Contains(g.Learners, r.On) && len(r.Voters) == 0
 		r.GroupRow = new(*r.GroupRow)
 		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
 			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
-			// Drop the findings that a single finding about the group or the absent member replaces.
+			// Drop the findings that would repeat a single finding about the whole group, or about a member without a
+			// replica.
 			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
 				!stored && slices.Contains(all.Members, f.Member)
 		})
@@ -188,7 +190,7 @@ func (j *viewBuilder) judgePlacement(g *adminjson.ClusterGroup) {
 		g.Warnings = append(g.Warnings,
 			newFinding("", kindFewVoters, "has %d of %d voters: start more processes", len(g.Voters), want))
 	}
-	if len(j.zones) < 3 || len(g.Voters) < 3 { // then no placement survives the loss of any zone
+	if len(j.zones) < 3 || len(g.Voters) < 3 { // with fewer zones or voters, losing one zone can always cost the majority
 		return
 	}
 	inZone := map[string]int{}

@@ -81,8 +81,8 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Look returns a view of the cluster that was begun after since. Concurrent callers share the next view, so many
-// callers cost the cluster no more than one. The caller must not modify the result.
+// Look returns a view of the cluster whose reports were requested after the time since. Concurrent callers share one
+// view, so they cause no more requests than a single caller. The caller must not modify the result.
 func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	select {
 	case o.gathering <- struct{}{}:
