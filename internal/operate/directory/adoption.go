@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// adopt records an existing Raft group in the given phase. A Ready group replaces a record of the same name that is
-// only Found, which may be a leftover of an earlier, deleted group.
+// adopt records an existing Raft group in the given phase. A Ready group replaces a record of the same name in the
+// phase Found, because that record may describe a leftover of a deleted group.
 func (s *State) adopt(c *Adopt, phase Phase, ch *Changes) error {
 	g, named := s.groups[c.Name]
 	name, recorded := s.names[c.ID]
@@ -57,9 +57,11 @@ func (s *State) Claimable(id raft.GroupID) (name string, ok bool) {
 func (s *State) IsNew() bool { return len(s.series) == 0 }
 
 // Awaited returns the processes that a new directory group should wait for, because they may store groups that it does
-// not know yet. A process claims its groups before it joins, so these are the given members that have not joined.
-// inherits is true if groups of an earlier directory group were claimed; then the members of all recorded groups are
-// awaited too.
+// not know yet. A process reports its groups before it joins, so Awaited returns the given members that have not
+// joined.
+//
+// inherits is true if processes have reported groups of an earlier directory group. The members of all recorded groups
+// are then awaited too.
 func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID, inherits bool) {
 	if !s.IsNew() {
 		return nil, false

@@ -158,7 +158,7 @@ func DecodeJournal(data []byte) (*State, error) {
 		if err != nil || next.Command.Check() != nil || next.Index <= s.Index {
 			break
 		}
-		_ = s.Apply(next.Index, &next.Command, new(Changes)) // a command may have been rejected the first time, too
+		_ = s.Apply(next.Index, &next.Command, new(Changes)) // the journal also contains the commands that were rejected
 	}
 	return s, nil
 }

@@ -59,8 +59,8 @@ type Create struct {
 	Limit int    `json:"limit"` // the maximum number of groups
 }
 
-// Place assigns IDs and initial voters to groups, or new ones after a failed bootstrap. The IDs are numbered from
-// First, which must be the next number of the series with this Tag, or 1 for a new series.
+// Place assigns IDs and initial voters to groups. After a failed bootstrap, it replaces those of the failed attempt.
+// The IDs are numbered from First. First must be the next number in the [Series] with this Tag, or 1 for a new series.
 type Place struct {
 	Tag    string      `json:"tag"`
 	First  uint64      `json:"first"`
@@ -92,7 +92,7 @@ func (a Assignment) Follows(g Group) bool {
 	return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})
 }
 
-// Delete begins to delete a group. It does not affect a later one of that name.
+// Delete begins to delete a group. It does not affect a later group of the same name.
 type Delete struct {
 	Name    string     `json:"name"`
 	Created raft.Index `json:"created"`
@@ -195,7 +195,7 @@ func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 	return nil
 }
 
-// change stores a record that the present command has changed.
+// change stores a record that the current command has modified, and notes the modification in ch.
 func (s *State) change(g Group, ch *Changes) {
 	if before := s.groups[g.Name].ID; before != g.ID && before != "" {
 		ch.Groups = append(ch.Groups, before)

@@ -58,8 +58,8 @@ type Collector struct {
 
 	// processes are the processes that were registered at the last call of noteForgotten.
 	processes []raft.PeerID
-	// unpolledUntil is when the state copies of all forgotten processes have expired. Polls skip such a process,
-	// although it may have fetched a copy just before it was forgotten.
+	// unpolledUntil is when the state copies of all removed processes have expired. Polls skip a removed process,
+	// although that process may have fetched a copy just before its removal.
 	unpolledUntil time.Duration
 }
 
@@ -147,9 +147,11 @@ func (p Poll) Awaited() []raft.PeerID {
 		func(id raft.PeerID) bool { return slices.Contains(p.Lost, id) })
 }
 
-// Needs reports whether a dead process must not be forgotten, because it may be a voter of a group. Deletions don't
-// wait for forgotten processes. So unless the process is retired, it is also needed by a Deleting group that lists it,
-// and by any group missing from seen, which may have moved there.
+// Needs reports whether the record of a dead process must be kept, because the process may be a voter of a group.
+// Deletions don't wait for a process without a record.
+//
+// A Ready group that lists the process always needs it. Unless the process is retired, so does a Deleting group that
+// lists it. So does any group that is missing from seen, because that group may have moved to the process.
 func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	retired := s.processes[id].State == notice.Retired
 	for g := range s.Groups() {

@@ -81,7 +81,8 @@ func (s *State) stage(c *Stage, ch *Changes) error {
 		} else if exists {
 			s.end(before, ch)
 		}
-		// Keep First and Origin of the earlier attempt, because the old group may be gone by now.
+		// Keep First and Origin from the earlier staged group. They derive from the group that is being replaced, which
+		// may be gone by now.
 		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index,
 			First: max(c.First, before.First), Origin: before.Origin}, ch)
 	}

@@ -51,7 +51,7 @@ func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 type Phase string
 
 // The phases, in order. Only a Ready group gets requests, so a Placing or Founding group has no data, and can be
-// abandoned at any time. But see [State.GivenUp].
+// abandoned at any time. [State.GivenUp] describes an exception after a rollback.
 const (
 	Placing  Phase = "placing"  // the group has only a name
 	Founding Phase = "founding" // the initial voters elect their first leader
@@ -71,13 +71,13 @@ type Group struct {
 	Founders []Founder `json:"founders,omitempty"` // the initial voters, set only while Founding
 	// First is the index at which the log of a staged group begins. The group is not placed while First is 0.
 	First raft.Index `json:"first,omitempty"`
-	// Origin is the ID that the group had before restores first replaced it. It is empty if none has.
+	// Origin is the ID that the group had before the first restore replaced it. It is empty if no restore has done so.
 	Origin raft.GroupID `json:"origin,omitempty"`
 	// Life is the life ID of an adopted group. It distinguishes the group from others with the same ID on other Hosts.
 	Life uint64 `json:"life,string,omitempty"`
 
-	// Replicas lists the members to which requests are routed. They come from the configuration at index Conf, reported
-	// in Term, which has Voters voters. The group may have moved since.
+	// Replicas lists the members to which requests are routed. They come from the configuration at index Conf, which a
+	// leader reported in Term. Voters is the number of voters in that configuration. The group may have moved since.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
@@ -89,7 +89,8 @@ type Group struct {
 	ByLog bool `json:"by_log,omitempty"`
 }
 
-// Lineage identifies a group across restores. A name that is deleted and used again gets another.
+// Lineage returns an ID that stays the same when a restore replaces the group. If the group is deleted and its name is
+// used again, the new group has another lineage.
 func (g Group) Lineage() raft.GroupID { return cmp.Or(g.Origin, g.ID) }
 
 // Lists reports whether a process is one of the Replicas.
@@ -102,7 +103,7 @@ type Founder struct {
 	Run  uint64      `json:"run,string"`
 }
 
-// Series says that the ids with this tag, and the numbers 1 to Last, were given to groups.
+// Series is a sequence of group IDs that share a tag; see [NewID]. The numbers 1 to Last have been issued.
 type Series struct {
 	Tag  string `json:"tag"`
 	Last uint64 `json:"last"`
@@ -128,15 +129,15 @@ const (
 	TagBytes = 6
 	// MaxInSeries is the highest number that fits into an id.
 	MaxInSeries = 99_999_999
-	// maxSeries limits how many series are remembered, and is part of the format. Replicas whose series was dropped are
-	// never deleted.
+	// maxSeries limits how many [Series] the state remembers, and is part of the format. Once a series is dropped,
+	// leftover replicas of its deleted groups are never removed.
 	maxSeries = 4096
 	// maxDeparted limits State.departed, and is part of the format. A process that was dropped from that list rejoins
 	// in the state that it reports itself.
 	maxDeparted = 4096
 )
 
-// NewID returns the id of a Raft group: no other attempt to create any group has the same.
+// NewID returns the Raft group ID for one attempt to create a group. No two attempts share an ID.
 func NewID(name, tag string, number uint64) raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("%s.%s-%d", name, tag, number))
 }

@@ -6,8 +6,8 @@ import "slices"
 // it once all members support it. Until then only commands of version 1 enter the log.
 const Version = 2
 
-// Version returns the version that a member needs to apply the command. A state has the highest
-// version among its commands, so new state must come from a command that is listed here.
+// Version returns the format version that a member needs to apply the command. A state's version is the highest version
+// among its commands. So a command that stores anything new in the state must be listed in this function.
 func (c *Command) Version() uint32 {
 	if len(c.Ended) > 0 || c.Release != 0 || c.Claim != nil || c.Delete != nil && c.Delete.ByLog ||
 		c.Stage != nil || c.Activate != "" ||
