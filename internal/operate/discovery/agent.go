@@ -77,8 +77,8 @@ type Agent struct {
 	ordered    bool
 	waiting    string
 	keptOut    bool // the last leader to reply refuses to add this machine again
-	// added maps the data directory ID of each machine that this leader has added, and that may not know it yet, to the
-	// index of the configuration.
+	// added lists the machines that this leader has added, and that may not know it yet. It maps the ID of each
+	// machine's data directory to the index of the configuration that contains the machine.
 	added map[uint64]raft.Index
 
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
@@ -88,8 +88,8 @@ type Agent struct {
 	leaveRequests map[raft.PeerID]int // members that have asked to be removed, and in which round
 }
 
-// caller is a machine that has recently sent its card in a request. A reply never creates a caller: the transport
-// authenticates the sender of a request, but not the machine that answers an unaddressed one.
+// caller is a machine that has recently sent its card in a request. A reply never creates a caller, because the
+// transport authenticates only the sender of a request. A request goes to an address, and any machine there may answer.
 type caller struct {
 	Card
 	round   int
@@ -118,8 +118,9 @@ func (a *Agent) save(r Record) error {
 	return err
 }
 
-// Settled reports whether the member may start, and returns its initial peers. It returns peers only if this very data
-// directory was chosen: an initial voter that has lost its disk must not bootstrap again.
+// Settled reports whether the member may start, and returns its initial peers. It returns peers only if this machine
+// was chosen as an initial voter with its current data directory: an initial voter that has lost its disk must not
+// bootstrap again.
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
 	if r.founds() {
@@ -154,7 +155,7 @@ func (a *Agent) Waiting() string {
 // Observe passes the member's current status to the agent.
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
-	// If the member runs although the record is not settled, it had a log before the agent was introduced.
+	// A member that runs before the bootstrap has an outcome had a log before it got an autopilot, so its group exists.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
 	if r := a.recordWithIdentity(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
 		r.Copy != a.record.Copy {
@@ -167,7 +168,7 @@ func (a *Agent) Observe(m Member) error {
 }
 
 // recordWithIdentity returns the record, updated with the origin and life ID from the member's log. A member forgets
-// its commit index at a restart, so the record remembers whether the life ID is committed.
+// its commit index at a restart, so the record stores the life ID only once that is known to be committed.
 func (a *Agent) recordWithIdentity() Record {
 	r := a.record
 	if m := a.member; m != nil {
@@ -208,8 +209,8 @@ func (a *Agent) card() Card {
 	if m := a.member; m != nil {
 		conf := &m.Configuration
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
-		// An imported member has no life ID until it has led, and not every leader checks origins, so it must not
-		// apply.
+		// A member with imported data must not apply to join a group. It has no life ID until it has led, and not every
+		// leader compares origins, so a different group might add it.
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
@@ -249,9 +250,9 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	return c, slices.Compact(to)
 }
 
-// recipients returns the addresses to call in this round. A leader calls the seeds that it does not hear, because they
-// may be empty and about to bootstrap a group. A member without a leader may have been removed, so it calls every
-// address that it knows.
+// recipients returns the addresses to call in this round. A leader calls the seeds that it does not hear from as
+// members, because those seeds may be empty and about to bootstrap a group. A member without a leader may have been
+// removed, so it calls every address that it knows.
 func (a *Agent) recipients() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.extraAddrs)
 	switch {
@@ -285,8 +286,8 @@ func (a *Agent) hears(addr string) bool {
 // End ends a round with the replies, by the address that was called. It reports whether the next
 // round should begin without a pause.
 func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
-	// If replies come from several groups, the first one wins. Sort seeds first, and among them those that know a
-	// leader.
+	// If replies come from several groups, this machine joins the group of the first reply. So sort the seeds' replies
+	// first, and among those the replies that name a leader.
 	addrs := slices.Sorted(maps.Keys(replies))
 	rank := func(addr string) int {
 		if !slices.Contains(a.seeds, addr) {
@@ -329,16 +330,16 @@ func (a *Agent) callNextRound(addr string) {
 	}
 }
 
-// isSeedOf reports whether a caller has the same list of seeds, and has dialed one of them. Equal host names prove
-// nothing, because each deployment may resolve them differently. So even such a caller is not trusted, only called
-// back.
+// isSeedOf reports whether a caller has the same list of seeds as this machine, and has dialed one of those seeds. Even
+// such a caller is not trusted, and is only called back. It may belong to another deployment, in which the same host
+// names resolve differently.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
 		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
 }
 
-// Answer returns the reply to the card of a machine that the application admits. applies is true if this member
-// admitted the machine as leader, which makes the machine an applicant for membership.
+// Answer returns the reply to the card of a machine that the application admits. applies is true if this member was the
+// leader when it admitted the machine. The machine then counts as an applicant for membership.
 func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
@@ -375,9 +376,9 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	return reply, err
 }
 
-// shouldMeet reports whether the caller c should be told to call other. A machine that was ordered to bootstrap need
-// not be a seed, and chooses the initial voters among its callers. Members without a leader may know only each other's
-// former addresses.
+// shouldMeet reports whether the caller c should be told to call the machine other. There are two cases. If an operator
+// has ordered other to bootstrap, it chooses the initial voters among its callers, but it may not be a seed that c
+// would call. If both are members without a leader, they may know only each other's former addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
 	if !a.record.settled() {
 		return other.Ordered && a.matches(c) && a.matches(other)

@@ -58,7 +58,7 @@ type Record struct {
 	// Origin and Life distinguish the group from others of the same name. They are 0 if unknown. See
 	// [raft.Configuration].
 	Origin uint32 `json:"origin,omitempty"`
-	Life   uint64 `json:"life,omitempty"` // set once the member knows that it is committed
+	Life   uint64 `json:"life,omitempty"` // set once the member knows that the life ID is committed
 
 	Copy bool `json:"copy,omitempty"` // this data directory is a copy of another member's; see moves.go
 
@@ -87,7 +87,8 @@ type Card struct {
 	Addr    string `json:"addr"`
 	Witness bool   `json:"witness,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
-	// Awaits replaces Expect while a machine waits for an operator's order to bootstrap.
+	// Awaits is sent instead of Expect, with the same value, while a machine waits for an operator's request to
+	// bootstrap.
 	Awaits  int  `json:"awaits,omitempty"`
 	Ordered bool `json:"ordered,omitempty"`
 

@@ -27,8 +27,8 @@ func (a *Agent) matches(c *Card) bool {
 	return a.o.Expect > 0 && cmp.Or(c.Expect, c.Awaits) == a.o.Expect && c.Terms == a.o.Terms
 }
 
-// agrees reports whether this machine and the sender of c both take part in a bootstrap, with the same settings. An
-// order to either machine applies to both.
+// agrees reports whether this machine and the sender of c both take part in a bootstrap, with the same settings. If an
+// operator has told either machine to bootstrap, both take part.
 func (a *Agent) agrees(c *Card) bool {
 	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
 }
@@ -78,7 +78,7 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]
-		slices.SortFunc(t.proposal, byID) // the member sorts the same way before it derives the origin
+		slices.SortFunc(t.proposal, byID) // the member derives the group's origin from the voters in this order
 		latest := slices.MaxFunc(votes, func(x, y Card) int { return x.Accepted.compare(y.Accepted) })
 		if len(latest.Value) > 0 { // an accepted value may have been chosen already
 			t.proposal = latest.Value

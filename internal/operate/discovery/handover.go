@@ -11,8 +11,8 @@ import (
 // missedRounds is how long a leader must be unreachable before a machine reports that.
 const missedRounds = RoundsPerTimeout
 
-// noteMissed updates missedLeader from the replies of a round. A leader that replies also counts as missed if it has
-// added the member, but the member still does not hear it.
+// noteMissed updates missedLeader, the leader that this machine can't reach, from the replies of a round. A leader that
+// replies also counts as unreachable if it has added the member, but the member still knows no leader.
 func (a *Agent) noteMissed(replies map[string]Card) {
 	var leader string
 	if m := a.member; m != nil && m.NeedsLeader && !a.leads() && !a.keptOut {

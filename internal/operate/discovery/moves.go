@@ -2,13 +2,13 @@ package discovery
 
 import "github.com/jraft-go/jraft/raft"
 
-// A member that calls from another address than the configuration has may have moved. The agent
-// only passes the address on: the core tries it while it misses that member, and the leader stores
-// it once the member has answered there.
+// A member may have moved if it calls from an address that differs from its address in the configuration. The agent
+// only passes the new address on. The core tries the address while the member is unreachable, and the leader stores the
+// address once the member has answered there.
 //
-// The caller may also run on a copy of the member's data directory, and in a partition each of the two could complete a
-// majority. So such a machine also calls its own listed address. If the reply has its own ID, it is a copy, and stops
-// offering its address.
+// The caller may instead run on a copy of the member's data directory. In a partition, the copy and the original could
+// then each complete a majority. So a machine at a new address also calls its own configured address. If a machine with
+// the same ID replies, the caller is a copy, and stops offering its address.
 
 // Hints returns the members that say they are at other addresses than the configuration has.
 func (a *Agent) Hints() (list []raft.Peer) {
@@ -31,7 +31,7 @@ func (a *Agent) Hints() (list []raft.Peer) {
 }
 
 // noteOriginal marks this data directory as a copy if another machine with the same ID replies from the member's listed
-// address. A reply with this machine's own address only means that addr is an alias.
+// address. If the reply carries this machine's own address, the machine has merely reached itself under the alias addr.
 func (a *Agent) noteOriginal(addr string, c *Card) error {
 	r := a.record
 	twin := c.ID == r.ID && c.Addr != a.o.Self.Addr

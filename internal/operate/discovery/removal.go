@@ -9,10 +9,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A removed member is not added again, unless the autopilot removed it as dead. So an operator's removal needs no
-// record, and can't be lost. Before the autopilot removes a member, the leader saves a [Departure]. Each follower
-// exchanges cards with the leader once per configuration, and both merge their departures. If the departures are lost
-// anyway, a machine that could have returned stays out.
+// A removed member is not added again, unless the autopilot removed it as dead. A removal by an operator is therefore
+// permanent without any record that could be lost. Before the autopilot removes a member, the leader saves a
+// [Departure]. Each follower exchanges cards with the leader once per configuration, and both merge their departures.
+// If the departures are lost anyway, a machine that could have returned stays out.
 
 // A member may also ask to be removed, in the card that it sends to the leader in each round. That is recorded as a
 // Departure too, so the machine may return when it runs again.
@@ -99,8 +99,8 @@ func (a *Agent) listing(id raft.PeerID) raft.Index {
 	return conf.Index
 }
 
-// ownListing returns a value for Record.Joined that needs no reply from a leader, or 0. A member that finds its own
-// removal in its log must have been a member before.
+// ownListing returns the value for Record.Joined that the member can derive without a leader's reply, or 0. It returns
+// 1 if the member's log contains its own removal, which proves that it was once a member.
 func (a *Agent) ownListing() raft.Index {
 	if _, member := a.member.Configuration.Peer(a.o.Self.ID); !member && a.member.Removed {
 		return 1
