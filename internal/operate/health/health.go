@@ -90,8 +90,8 @@ type judge struct {
 	*Facts
 	Verdict
 	patience time.Duration
-	// Facts.Age counts as slept if the member is quiescent or relies on Host heartbeats, because its facts then stay
-	// valid until its next turn. Otherwise Age counts as overdue.
+	// One of overdue and slept is set to Facts.Age. It is slept if the member is quiescent or relies on Host
+	// heartbeats, because the member's facts then stay valid until its next turn. Otherwise it is overdue.
 	overdue, slept time.Duration
 	// notStoring are the members whose logs don't help to commit a command.
 	notStoring []raft.PeerID
@@ -222,8 +222,8 @@ func (v *Verdict) Healthy(id raft.PeerID) bool {
 	return !v.impaired(id) && !slices.Contains(v.Unconfirmed, id)
 }
 
-// impaired reports whether a problem keeps a member from working now. Certificate and Mismatched don't count, because
-// they cause another problem too if they have that effect. WitnessFull is the fault of another member.
+// impaired reports whether a problem keeps a member from working now. It ignores the kinds Certificate and Mismatched:
+// if they stop the member, another problem is reported too. It also ignores WitnessFull, which another member causes.
 func (v *Verdict) impaired(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
 		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched && f.Kind != WitnessFull

@@ -11,8 +11,8 @@ const (
 	KeysFull = "keys-full"
 )
 
-// OfKeys returns the warning about a table of idempotency keys, if any. The table is nearly full until the time high,
-// and full until the time full.
+// OfKeys returns the warning about a table of idempotency keys, if any. The arguments high and full are the times until
+// which the table is nearly full and full, respectively.
 func OfKeys(limit uint64, high, full, now time.Time) []Finding {
 	const advice = "raise the number in typed.KeyLimits, or shorten the time"
 	switch {

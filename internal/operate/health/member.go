@@ -23,7 +23,8 @@ func (j *judge) judgeSelf() {
 			j.problem(j.ID, kind, format, args...)
 		}
 	}
-	// A member that lacks state may have lost its configuration with the snapshot, so it does not count as new.
+	// A member without a configuration is new, unless it lacks state. Then it may have lost the configuration with its
+	// snapshot.
 	waits := len(s.Configuration.Voters) == 0 && !s.LacksState
 	if why := WhyGivenUp(s); why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
@@ -45,7 +46,7 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
-	// If there is a leader, it reports the other voters that have no vote.
+	// Report other voters without a vote only while there is no leader. Otherwise the leader reports them.
 	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)

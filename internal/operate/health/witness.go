@@ -32,8 +32,8 @@ func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessL
 	return "", message.WitnessLog{}
 }
 
-// judgeWitness warns from a quarter of the witness's limit. That leaves an operator three times as
-// long as the outage has lasted.
+// judgeWitness warns once the witness's log has reached a quarter of its limit. At a steady write rate, an operator
+// then has three times as long as the outage has lasted so far, before the group refuses commands.
 func (j *judge) judgeWitness() {
 	id, log := WitnessLog(j.ID, j.Status)
 	if id == "" || log.Bytes < log.Limit/4 || !j.hears(id) {
