@@ -20,10 +20,11 @@ type Keeper interface {
 	Changes() uint64
 	// Life returns the life ID of a stored replica, or 0 if it is not known without reading a snapshot.
 	Life(g raft.GroupID) uint64
-	// Trace returns the life ID of a stored replica, or else of one that has moved away. life is 0 if the replica has
-	// none. During the call, a replica that does not run can't be started.
+	// Trace returns the life ID of a stored replica, or else of a replica that has moved away. life is 0 if the replica
+	// has no life ID. Until Trace returns, a stopped replica of g can't be started.
 	Trace(g raft.GroupID) (life uint64, found bool)
-	// Expect sets the life ID that a new replica is started for. It applies until the replica has learned its own.
+	// Expect records the life ID of the group that a new replica is started for. The Host uses that value until the
+	// replica has learned its life ID from the group.
 	Expect(g raft.GroupID, life uint64)
 	// Succeeds reports whether the replica belongs to a newer group than the deleted one with this name and life ID.
 	Succeeds(g raft.GroupID, life uint64) bool
@@ -36,8 +37,8 @@ type Keeper interface {
 	OnDeletion(f func(raft.GroupID) error)
 }
 
-// Handle gives package admin the Keeper of a Host without adding to the Host's API. The Host embeds
-// it, and it has no exported method.
+// Handle gives package admin the Keeper of a Host without adding to the Host's API. node.Host embeds a Handle, which
+// has no exported methods.
 type Handle struct{ held Keeper }
 
 func (h Handle) keeper() Keeper { return h.held }
