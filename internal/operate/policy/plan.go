@@ -68,8 +68,8 @@ func (s Step) String() string {
 	return text[2:] + ": " + s.Why
 }
 
-// fewestVoters is the voter count at which the removal of dead voters stops. Two voters tolerate no more failures than
-// three of which one is dead, and the dead voter may still return.
+// fewestVoters is the voter count below which dead voters are not removed. Removing a dead voter from three gains
+// nothing: two voters tolerate no failure either, and the dead voter may still return.
 const fewestVoters = 3
 
 type planner struct {
@@ -79,8 +79,8 @@ type planner struct {
 	candidates []Member // learners that may be promoted now
 }
 
-// Plan returns the most urgent step that does not lower the number of failures that the group
-// tolerates. The rules only suggest steps, so that this is checked in one place.
+// Plan returns the most urgent step that does not lower the number of failures that the group tolerates. The planner's
+// rules only suggest steps, and Plan checks that condition for all of them.
 func (p Policy) Plan(g *Group) Step {
 	pl := planner{Policy: p, Group: g}
 	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
@@ -124,8 +124,8 @@ func (p *planner) replace() (steps []Step) {
 	return steps
 }
 
-// replaceUnfit gives the vote of an unfit member to a learner. The member keeps its place and its data,
-// so this need not wait until it counts as dead.
+// replaceUnfit gives the vote of a long-unhealthy member to a learner. The member stays as a learner and keeps its
+// data, so the step need not wait until the member counts as dead.
 func (p *planner) replaceUnfit() (steps []Step) {
 	for _, out := range filter(p.voters, p.unfit) {
 		for _, in := range p.replacementsFor(out) {
@@ -148,7 +148,8 @@ func (p *planner) demoteUnfit() []Step {
 	return []Step{s}
 }
 
-// grow promotes learners up to the next odd number of voters. An even number needs a larger quorum and gains nothing.
+// grow promotes learners up to the next odd number of voters. One voter more than an odd number would enlarge the
+// quorum without tolerating another failure.
 func (p *planner) grow() []Step {
 	need := 1 + len(p.voters)%2
 	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
@@ -354,7 +355,7 @@ func (p *planner) after(s Step) []Member {
 	next := filter(p.voters, func(m Member) bool {
 		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
 	})
-	for _, a := range s.AddVoter { // it votes only once it has caught up
+	for _, a := range s.AddVoter { // count a new voter as healthy, because it votes only once it has caught up
 		next = append(next, Member{Peer: a, HealthyFor: p.StableAfter + 1})
 	}
 	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }

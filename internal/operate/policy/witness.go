@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness has a vote and no state, so it never takes the vote of a full member. Nor does a full
-// member take the vote of a witness that may return: nothing would give that vote back, and the
-// group would have lost its third site through a restart.
+// A witness has a vote but no state, so it never replaces a full member as a voter. Nor does a full member replace a
+// witness that may return. No rule would give the vote back to the witness, so a mere restart would cost the group its
+// voter at the third site.
 
 func isWitness(m Member) bool { return m.Priority == raft.Witness }
 
@@ -22,8 +22,8 @@ func (p *planner) replacementsFor(out Member) []Member {
 	return filter(p.candidates, func(in Member) bool { return isWitness(in) == witness })
 }
 
-// possible reports whether the core would accept the step. With a witness, the core requires two healthy full voters,
-// and one with the whole log in every majority.
+// possible reports whether the core would accept the step. With a witness, the core requires two healthy full voters.
+// Every majority must also include a voter with the whole log.
 func (p *planner) possible(s Step) bool {
 	next := p.after(s)
 	same := len(next) == len(p.voters) && len(s.Promote)+len(s.AddVoter) == 0
@@ -34,8 +34,8 @@ func (p *planner) possible(s Step) bool {
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
 
-// evict removes a dead member whose address the applicant a now has. If a group with a witness can't lose that voter,
-// the applicant replaces it in the same change.
+// evict removes a dead member whose address now belongs to the applicant. If a group with a witness would have too few
+// full voters without that member, the same change adds the applicant as a voter.
 func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	s := Step{
 		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", describeSilence(dead), a.ID),
