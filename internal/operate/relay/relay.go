@@ -47,7 +47,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	id := rand.Uint64()
-	ended := make(chan struct{}) // closed if the server has forgotten the request by itself
+	ended := make(chan struct{}) // closed after the last piece of the response, when no abort is needed
 	go call.keepAlive(ctx, to, id, ended)
 
 	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length}
@@ -64,7 +64,8 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 		}
 		answer, data, err := call.exchange(ctx, to, next, piece)
 		if errors.Is(err, ErrNotSent) && next.Method == "" {
-			return fmt.Errorf("the request was interrupted: %v", err) // earlier calls have arrived
+			// Drop ErrNotSent, because earlier calls of this request have reached the process.
+			return fmt.Errorf("the request was interrupted: %v", err)
 		} else if err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 		select {
 		case in <- piece{head{Last: h.Last}, data}:
 			if h.Last {
-				continue // a short request takes one call
+				continue // also wait for the response, so that a short request takes only one call
 			}
 			return encode(head{Taken: true}, nil), nil
 		case p := <-r.out:
