@@ -50,9 +50,9 @@ func (j *job) storeAddresses(
 	return false, j.change(ctx, g, edits)
 }
 
-// locate sends each replica the addresses of all others, until they have elected a leader. It then stores only the
-// addresses of members that the leader can't reach at their configured address, because a working address may be a DNS
-// name that should be kept.
+// locate sends each replica the addresses of all others, until the group has elected a leader. It then stores a new
+// address only for the members that the leader can't reach. A configured address that works is kept, because it may be
+// a DNS name.
 func (j *job) locate(ctx context.Context) (bool, error) {
 	g, err := j.inspect(ctx)
 	if err != nil {

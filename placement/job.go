@@ -45,7 +45,7 @@ func (j *job) attempt(ctx context.Context, s Step) error {
 		return errors.New(err.Error()) // drop the targetError: the copy continues, and its target is not at fault
 	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
-		// If the cancellation fails as well, the next plan finds the learner.
+		// Remove the learner. If that fails as well, the next plan finds the learner and cleans up.
 		_ = j.pursue(ctx, Step{Kind: balance.StepCancel, Group: s.Group, To: s.To})
 	}
 	return err

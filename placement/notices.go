@@ -71,8 +71,9 @@ var stateSteps = map[string]notice.State{
 	balance.StepResume: notice.Active,
 }
 
-// setState stores the drain state of a process on all processes. It must succeed on that process itself if the process
-// can store it. Otherwise any other process is enough, because a plan merges the records of all.
+// setState stores the drain state of a process on all processes. If the affected process can store drain records, the
+// write to that process must succeed. Otherwise a write to any other process is enough, because a plan merges the
+// records of all processes.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
 	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {
@@ -96,7 +97,8 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	return failure
 }
 
-// deleteGroup stores a group's deletion record on all processes. It starts only if enough of them can store it.
+// deleteGroup stores a group's deletion record on all processes. It stores nothing unless enough processes can store
+// the record to stop the group.
 func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
 	records := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {

@@ -221,8 +221,8 @@ func (c Cluster) surveyOf(ctx context.Context, id raft.PeerID) (*survey, error) 
 	return s, s.checkKnown(id)
 }
 
-// Replicate plans to add voters to every group that has fewer than that, as after a recovery from
-// the loss of a majority. It removes none.
+// Replicate plans to add voters to every group that has fewer than the given number, for example after a recovery from
+// the loss of a majority. It removes no voters.
 func (c Cluster) Replicate(ctx context.Context, voters int) (Plan, error) {
 	s, err := c.survey(ctx)
 	if err != nil {

@@ -197,8 +197,8 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 		j.progressed = time.Now()
 		return true
 	}
-	// A Host copies only a few snapshots at a time. While this copy waits in that queue, progress of the others counts
-	// as its own.
+	// A Host copies only a few snapshots at a time, and queues the rest. While this replica's snapshot is incomplete,
+	// any snapshot data that the Host receives counts as progress.
 	if at := j.targets.lastCopy(id); c.Bytes < c.Total && at.After(j.progressed) {
 		j.progressed = at
 	}
@@ -218,9 +218,9 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
-// purge deletes a replica of a deleted group. The deletion record has already done that, unless the process runs an
-// earlier release, or the replica has no life ID yet. The request presents the deletion as a configuration that is
-// newer than any other, and has no members.
+// purge deletes a replica of a deleted group. Storing the deletion record normally deletes the replica, but not if the
+// process runs an earlier release, or the replica has no life ID yet. The request presents the deletion as a
+// configuration without members that is newer than any other.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")

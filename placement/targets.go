@@ -61,7 +61,7 @@ func (t *targets) hasStalled(id raft.PeerID) bool {
 	return slices.Contains(t.stalled, id)
 }
 
-// giveUp corrects the expected replica counts after a step has failed, so that its source keeps the replica.
+// giveUp corrects the expected replica counts after a step has failed: the replica stays on the step's source.
 func (t *targets) giveUp(s Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,7 +75,7 @@ func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	var tried []raft.PeerID
 	if s.AnyTo && j.targets.hasStalled(s.To) {
-		j.redirect(ctx, tried) // otherwise every group would wait for the same stalled target
+		j.redirect(ctx, tried) // don't wait again for a target on which another step has timed out
 	}
 	for {
 		err := j.attempt(ctx, *s)
