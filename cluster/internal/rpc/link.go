@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// window is the maximum number of batches in flight to one peer. It is a quarter of the transport's limit on
-	// concurrent calls. The rest is left for the requests of Raft members.
+	// window is the maximum number of batches in flight to one peer. It is well below the transport's limit on
+	// concurrent calls, which leaves room for the requests of Raft members.
 	window = 8
 	// partBytes is how much of one body is sent before the next body has its turn.
 	partBytes = 16 << 10
