@@ -18,13 +18,14 @@ type actor struct {
 	app  *registry
 	view func(f func(state any)) error // see [machine.view]
 
-	// feeds are those of the application, or copies with other deliveries, see [FeedOf.WithDelivery].
+	// feeds holds the application's feeds. A feed is replaced by a copy when [FeedOf.WithDelivery] changes its
+	// deliveries.
 	feeds    []*feed
 	readers  []readers // one element for each feed
 	backlogs []backlog // one element for each feed
-	// lacked is nil unless the state has recorded deliveries that this program does not have.
+	// lacked is nil unless the state records feed deliveries that this program has not registered.
 	lacked atomic.Pointer[lackedDeliveries]
-	// refusing counts the deletions that wait for the deliveries, see RefuseCommands.
+	// refusing counts the attempts to delete the group that are waiting for events to be delivered. See RefuseCommands.
 	refusing atomic.Int32
 
 	// conf is never nil.
@@ -135,7 +136,8 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 	return all
 }
 
-// These times are in election timeouts. Their sum bounds how long a watch or a poll waits on a member that is cut off.
+// These timeouts are multiples of the election timeout. Their sum bounds how long a watch or a poll waits on a member
+// that is cut off from its group.
 const (
 	// quietTimeouts is how long a reader waits for a change before it checks that the member is in contact with its
 	// group.

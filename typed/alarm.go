@@ -63,7 +63,8 @@ type alarm struct {
 	next    func(state any) time.Time
 	command *CommandOf[struct{}, struct{}]
 
-	busySince time.Time // since when no command has cleared all due work; zero if not behind
+	// busySince is when the alarm began to fall behind its due work. It is zero while the alarm keeps up.
+	busySince time.Time
 	asked     time.Time // when the last command began, by the time of the group
 	rungFor   time.Time // the result of next before the last command
 	first     time.Time // when the first command for rungFor began
@@ -79,7 +80,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	err := a.actor.view(func(s any) {
 		begun := time.Now()
 		due = a.next(s)
-		// Rest in proportion, so that a slow next blocks commands for only about a tenth of the time.
+		// Rest nine times as long as the call of next took, so that a slow next blocks commands for only about a tenth
+		// of the time.
 		a.worker.rest = min(max(settle, 9*time.Since(begun)), time.Second)
 	})
 	if err != nil {
@@ -115,9 +117,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	return 0, err
 }
 
-// ringPause returns the pause between the commands of an alarm whose due time has not moved for the duration ringing.
-// There may be much work for that time. But the program may also have forgotten to advance the time, and must not fill
-// the log.
+// ringPause returns the pause between two commands of an alarm. The argument is how long the alarm has been ringing for
+// the same due time. At first the pause is short, because much work may be due at once. Later it is long, because the
+// program may have forgotten to advance the due time, and must not fill the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < tolerated {
 		return settle

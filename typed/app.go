@@ -45,8 +45,8 @@ type method struct {
 	number int // its position among all commands and queries, in the order of registration
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
-	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
-	// error is that of the decoding. For localTimes, see [machine.followZones].
+	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. It fails only if the
+	// argument can't be decoded. For localTimes, see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder

@@ -30,8 +30,8 @@ func Atomic() Option {
 	}}
 }
 
-// atomicMark is listed like a command in the schema of a program with [Atomic]. Release 7 would ignore the whole schema
-// if it had a new flag instead.
+// atomicMark is a pseudo-command that a program with [Atomic] lists in its schema. A new flag can't be used instead,
+// because release 7 ignores a schema that has an unknown flag.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
@@ -47,7 +47,8 @@ func notAtomicError(own bool) error {
 }
 
 // noteAtomicSupport records the members whose programs lack [Atomic]. As in [machine.Gate], a member that has never
-// reported a schema does not count. Otherwise a new group would leave failed commands half done while a member is down.
+// reported a schema does not count. If such a member counted, a new group could not roll back failed commands until all
+// its members had started.
 func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {
 		return

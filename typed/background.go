@@ -31,7 +31,7 @@ type backgroundWork struct {
 	mu        sync.Mutex
 	started   bool
 	suspended bool
-	// cancel ends the context of the calls. It is nil while the work does not run.
+	// cancel cancels the context of the [Background] functions. It is nil while they don't run.
 	cancel context.CancelFunc
 	// calls has the latest call of each function. It is nil until the work first runs.
 	calls []*backgroundCall
@@ -39,7 +39,8 @@ type backgroundWork struct {
 
 type backgroundCall struct {
 	done chan struct{}
-	// returned is valid once done is closed. It is false if this call or an earlier one has panicked.
+	// returned is true if the function has returned normally, and false if this call or an earlier call has panicked.
+	// It is valid once done is closed.
 	returned bool
 }
 
@@ -60,7 +61,7 @@ func (a *actor) resumeBackground() {
 }
 
 // suspendBackground cancels the background work, and waits for it. The wait is limited, because the caller blocks all
-// commands, and the work may be waiting for one.
+// commands, and the work may itself be waiting for a command.
 func (a *actor) suspendBackground() {
 	b := &a.background
 	b.mu.Lock()
@@ -83,7 +84,8 @@ func (a *actor) suspendBackground() {
 	}
 }
 
-// runBackground starts the work if it should run. The caller holds its mutex.
+// runBackground starts the background work if the member has started and the work is not suspended. The caller holds
+// a.background.mu.
 func (a *actor) runBackground() {
 	b := &a.background
 	if !b.started || b.suspended || b.cancel != nil || len(a.app.background) == 0 {

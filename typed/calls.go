@@ -12,9 +12,11 @@ import (
 type callMeter struct {
 	// counters has an element for each method.number. It is nil unless a member runs the machine.
 	counters []bridge.CallCounters
-	// epoch makes a reading cheap: unlike time.Now, time.Since reads only the monotonic clock.
+	// epoch is the base from which times are measured. time.Since(epoch) is cheaper than time.Now, because it reads
+	// only the monotonic clock.
 	epoch time.Time
-	// commandBegun is when the batch began, or its previous command ended. Only the applier's goroutine uses it.
+	// commandBegun is when the current command began: at the start of the batch, or at the end of the previous command.
+	// Only the applier's goroutine uses it.
 	commandBegun time.Duration
 }
 

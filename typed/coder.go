@@ -49,7 +49,8 @@ func (c coder) append(b []byte, v any) ([]byte, error) {
 	return append(b, encoded...), err
 }
 
-// appendWhole is append for an argument or a result. It fails if the codec would lose a part.
+// appendWhole appends the encoding of an argument or a result to b. It fails if the codec would lose a part of the
+// value.
 func (c coder) appendWhole(b []byte, v any) ([]byte, error) {
 	b, err := c.append(b, v)
 	if err == nil {

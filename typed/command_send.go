@@ -28,8 +28,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// Clear the flag, because the leader's process may run a release that can't decode it. If it can, its trial
-		// sets the flag again.
+		// Clear the atomic flag, because the leader's process may run an older release that can't decode the flag. A
+		// newer leader sets the flag again when it runs the command on trial.
 		cmd[flagsOffset] &^= flagAtomic
 		err = m.checkRouter(r)
 	}
@@ -105,8 +105,8 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 	}
 }
 
-// unanswered reports whether the command may have been applied, and another attempt on the same
-// member can tell.
+// unanswered reports whether the command may have been applied despite err, and a retry on the same member could find
+// out whether it was.
 func unanswered(err error) bool {
 	if err == nil || errors.Is(err, ErrRefused) || errors.As(err, new(finalError)) {
 		return false
@@ -120,8 +120,8 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome returns the last attempt's error, with the combined outcome of all attempts. It adds the context's error
-// ended, unless that is nil.
+// withOutcome returns the last attempt's error, with the combined outcome of all attempts. The argument ended is the
+// context's error. Unless it is nil, the result wraps it too.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {

@@ -33,20 +33,21 @@ const (
 type comparer struct {
 	about time.Duration // average delay from a change to the comparison; 0 disables comparisons
 
-	mu      sync.Mutex
-	wait    time.Duration // this member's delay, between 0.5 and 1.5 times about
-	begin   func()        // called by the timer; nil while the member does not run
-	changed bool          // the state has changed since the last comparison began
+	mu sync.Mutex
+	// wait is this member's delay. It is between 0.5 and 1.5 times the field about.
+	wait    time.Duration
+	begin   func() // called by the timer; nil while the member does not run
+	changed bool   // the state has changed since the last comparison began
 	timer   *time.Timer
 	said    string // why the last comparison was skipped
 
 	pause     time.Duration // how long the last snapshot or digest blocked commands
-	ownDigest time.Duration // how long the state's own Digest blocked them, which may differ
+	ownDigest time.Duration // how long the state's own Digest method last blocked commands
 	restored  bool          // pause is only an upper bound, taken from a restore
 }
 
-// CompareAfterChanges is for package service, which finds it by its name, and calls it before the
-// member starts. A comparison then follows each change after that time, give or take a half.
+// CompareAfterChanges makes the members compare their states after each change, with a delay of 0.5 to 1.5 times about.
+// Package service finds this method by its name, and calls it before the member starts.
 func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
 
 // Started implements bridge.Actor.
@@ -148,7 +149,8 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	}
 	defer func() { _ = recover() }() // a digest would hit the same panic, and report it
 	copied, err := m.decodedCopy(ctx)
-	// Use many rounds, because a small Go map iterates in the same order seven times out of eight.
+	// Encode the state many times. A small Go map iterates in the same order seven times out of eight, so a few rounds
+	// could miss an unstable encoding.
 	const rounds, maxBytes = 100, 16 << 20
 	var first [sha256.Size]byte
 	var b bytes.Buffer

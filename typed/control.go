@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// The library has two control commands, which every application accepts without registering them. They are listed in
-// each schema. So the leader rejects them while a member runs release 7, and a schema shows whether its program has a
-// later release.
+// The library has two control commands, which every application accepts without registering them. Since release 8,
+// every schema lists them. So the leader rejects them while a member runs release 7, and their presence in a schema
+// shows that its program has release 8 or later.
 const (
 	releaseName = bridge.ReleaseName // has no argument, see [Release]
 	trimName    = "\xc1trim"         // its argument is the path of a Log without a Feed, see [unfedLog]
@@ -39,8 +39,8 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl returns why a control command must not enter the log. The schemas alone can't decide that, because a
-// member of release 6 has none.
+// admitControl returns why a control command must not enter the log. Checking the members' schemas is not enough,
+// because a member of release 6 reports no schema.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
 		return nil // any older member has already rejected the held state, and stopped

@@ -37,7 +37,8 @@ func (m *machine) TypedRefused(value any) bool {
 	return len(reply) > 0 && reply[0] == replyRefusal
 }
 
-// TypedStateSaver is Snapshot without the idempotency keys, which also remember a refusal.
+// TypedStateSaver is like Snapshot, but omits the idempotency keys, because even a refused command changes the table of
+// keys.
 func (m *machine) TypedStateSaver() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.state.(snapshotter).Snapshot()

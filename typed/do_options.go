@@ -27,8 +27,8 @@ type DoOption struct {
 // A key is any string, such as one from crypto/rand.Text. An empty one is no key. All callers of a
 // group share its keys, so use service.Key for a key that a client has sent.
 func Key(key string) DoOption {
-	// A trailing colon suggests user + ":" + header with a missing header. Only warn, because the program may mean this
-	// key, and ignoring it would apply its retries again.
+	// A trailing colon suggests that the key was built as user + ":" + header, and that the header was missing. Only
+	// warn: the key may be intended, and without it the command's retries would be applied again.
 	if strings.HasSuffix(key, ":") && !warnedOfKey.Swap(true) {
 		slog.Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
 			"without one then share that key, and only the first is applied: use service.Key")

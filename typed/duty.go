@@ -25,15 +25,15 @@ type duty struct {
 	begin func(a *actor, w *worker) step
 }
 
-// step does the work that is due, if any. It returns the time until more is due, unless the state changes. After an
-// error it is retried with backoff.
+// step does the work that is due, if any. It returns the time until more work is due, assuming that the state does not
+// change. A step that fails is retried with backoff.
 type step func(ctx context.Context) (idle time.Duration, err error)
 
 const (
 	// untilChange is the idle time of a duty that has nothing planned.
 	untilChange = time.Duration(1<<63 - 1)
-	// settle is the minimum time between two checks that find no work. So a busy group pays for a hundred checks a
-	// second, and not for one with each batch.
+	// settle is the minimum time between two checks that find no work. It limits a busy group to a hundred checks a
+	// second, instead of a check after each batch of commands.
 	settle = 10 * time.Millisecond
 	// The pause after an error doubles from firstBackoff to maxBackoff.
 	firstBackoff, maxBackoff = 50 * time.Millisecond, 15 * time.Second
@@ -170,7 +170,8 @@ func (w *worker) trouble() string {
 		return ""
 	}
 	backlog := w.backlog
-	if errors.Is(w.lastErr, raft.ErrVersion) { // the duty's own advice assumes that its command runs
+	// Replace the advice in w.backlog, which assumes that the group accepts the duty's command.
+	if errors.Is(w.lastErr, raft.ErrVersion) {
 		backlog = "the group does not take its command yet; finish the upgrade"
 	} else if final {
 		backlog = "its command is refused; correct the program, and give the corrected alarm the next typed.Since, so " +

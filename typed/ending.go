@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errEnded is the answer to every call after [bridge.End]. The machine takes no more snapshots either, so that entry
-// stays in the log, and every replica gets it.
+// errEnded is the answer to every call after [bridge.End]. The machine also stops taking snapshots, so the End entry
+// stays in the log and reaches every replica.
 var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
 // ends reports whether e is [bridge.End] or follows it, and records the end of the group.

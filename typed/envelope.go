@@ -44,7 +44,8 @@ type envelope struct {
 
 	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
 	expires int64
-	// expiryOmitted says that the caller's key has an expiry, which was left out for the sake of older members.
+	// expiryOmitted says that the caller's key has an expiry, but that the command omits it because older members could
+	// not decode it.
 	expiryOmitted bool
 }
 
@@ -74,7 +75,9 @@ func (c *envelope) append(b []byte) []byte {
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
 		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
 	b = binary.AppendUvarint(b, c.since)
-	if c.expiryOmitted { // encode the mark as a padded varint, which older members accept, unlike a new flag
+	// Encode expiryOmitted by padding the varint above. Older members accept a padded varint, but would reject a new
+	// flag.
+	if c.expiryOmitted {
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)
 	}

@@ -84,8 +84,9 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	if m.fallback == nil || !isTooEarly(err) {
 		return err
 	}
-	// ErrVersion may have another cause, such as a new field in the argument, which the fallback would drop. To find
-	// out, send an empty command with the same version. It is not appended while the version is too low.
+	// ErrVersion may have another cause than the command's version, such as a new field in the argument. The fallback
+	// would drop that field. So probe with an empty command that needs the same version. The probe is not appended to
+	// the log while the group's version is too low.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
 		return m.do(ctx, to, arg, o, result) // the version may have risen just now
 	} else if !isTooEarly(probe) {

@@ -15,9 +15,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// ErrCursor means that a [Feed] can't continue from a cursor without a gap. The events after it
-// were dropped, or a restore has discarded the event that it names, or it is not one of this feed.
-// Read the state again, and follow from the [Log.End] that comes with it.
+// ErrCursor means that a [Feed] can't continue from a cursor without a gap. Either the events after the cursor were
+// dropped, or a restore has discarded the cursor's event, or the cursor belongs to another feed. Read the state again,
+// and follow from the [Log.End] that comes with it.
 var ErrCursor = errors.New("the feed can't continue from this cursor")
 
 // Event is what a command has given to [Log.Append].
@@ -79,7 +79,7 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		err = errors.New("the function must return the address of a field of the state")
 	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
-	}) { // each feed would remove the other's deliveries
+	}) { // two feeds on one Log would remove each other's deliveries
 		err = errors.New("another feed has this Log; one feed serves all readers and deliveries")
 	}
 	if err != nil {
@@ -175,7 +175,8 @@ func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, er
 	return answer, err
 }
 
-// decode fails for an event with a field that T lacks, because the rest of it could mean something else.
+// decode decodes the values of events. It fails if an event has a field that T lacks, because the other fields could
+// mean something else without that field.
 func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T], error) {
 	events := make([]Event[T], len(encoded))
 	for i, e := range encoded {

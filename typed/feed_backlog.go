@@ -23,8 +23,9 @@ type backlog struct {
 	waiting atomic.Uint64
 	// full is the refusal of a command that appends events. It is nil while every delivery has room.
 	full atomic.Pointer[error]
-	// appenders has the *method of each command that this member has seen append to the feed. Only those are refused,
-	// so the command that raises the limit gets through. After a restart, each of them may get through once more.
+	// appenders is the set of commands (*method) that this member has seen append to the feed. A full backlog refuses
+	// only these commands, so a command that only raises the limit is still accepted. The set is empty after a restart,
+	// so each appending command may be accepted once more.
 	appenders sync.Map
 }
 
@@ -36,7 +37,8 @@ type lackedDeliveries struct {
 	waiting uint64
 }
 
-// add returns d with the deliveries of l that are not among known. d may be nil, and stays so if there are none.
+// add adds to d the deliveries that l has recorded and that are not in known, and returns d. If d is nil, add allocates
+// it only when there is such a delivery.
 func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(known, p.name) >= 0 {
@@ -95,7 +97,7 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs is the warning against releasing a held group only to get rid of its events.
+// releaseActs is the text that warns an operator not to release a held group just to get rid of its undelivered events.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {

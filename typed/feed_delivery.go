@@ -28,8 +28,8 @@ const sendTimeout = time.Minute
 const sendGrace = 5 * time.Second
 
 // receipt is the command with which a leader records the progress of its deliveries, and drops old events. It lists all
-// deliveries, so that no event is dropped before a new delivery has begun. No receipt is sent before the first event,
-// so an unused feed can't stop a member of an earlier release.
+// deliveries, so that the log keeps its events for a delivery that has not sent any yet. No receipt is sent before the
+// first event, so an unused feed can't stop a member of an earlier release.
 type receipt struct {
 	Deliveries map[string]Cursor // how far each delivery has sent; empty if unchanged
 	Ended      []string          // deliveries that the program no longer has
@@ -139,8 +139,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		d.current = err == nil
 		return 0, err
 	}
-	// Halve the batch in advance, in case send fails or panics. So a sender that handles one event at a time, and fails
-	// now and then, still makes progress.
+	// Halve the batch in advance, in case send fails or panics. With smaller batches, a sender that often fails in the
+	// middle of a batch still makes progress.
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
 	if err := d.call(ctx, history, events); err != nil {
@@ -218,8 +218,8 @@ func (f *feed) cleaning() duty {
 }
 
 // needsCleaning reports whether a log has enough events to drop, or its recorded deliveries differ from the program's.
-// The next leader's program may have other deliveries. So a new delivery is recorded with the first event, and one that
-// this program lacks is ended only when its backlog is full.
+// The next leader's program may have other deliveries. So a new delivery is recorded as soon as the log has an event. A
+// recorded delivery that this program lacks is ended only when its backlog is full.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

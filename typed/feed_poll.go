@@ -22,8 +22,8 @@ type poll struct {
 	Wait   bool // block until there is an event, or the replica has confirmed that it is up to date
 }
 
-// polled is the result with which the query of a poll is registered. Its type is a part of users' files of
-// rafttest.Schema, and of the shape that a replica of release 7 accepts, so it must not change.
+// polled is the result type with which the poll query is registered. The type must not change: it appears in the files
+// that rafttest.Schema writes for users, and a replica of release 7 accepts only a query of this shape.
 type polled Batch[[]byte]
 
 // pollAnswer is the answer to a [poll]. A reader of release 7 decodes it as a [polled], and skips the other fields.
@@ -36,14 +36,15 @@ type pollAnswer struct {
 }
 
 const (
-	// A batch exceeds neither of these, unless it has the events of only one command.
+	// maxBatchEvents and maxBatchBytes limit a batch. Only a batch with the events of a single command may exceed them.
 	maxBatchEvents, maxBatchBytes = 1000, 256 << 10
-	// maxAnswerBytes is where an answer ends even inside a command, so that it fits into a message.
+	// maxAnswerBytes limits the answer to a poll, so that it fits into a message. An answer ends at this size even
+	// between two events of one command.
 	maxAnswerBytes = 4 << 20
 )
 
-// read returns the events of whole commands after a position of the log, and the position to continue from. It returns
-// more than most events only if one command has so many.
+// read returns the events of whole commands after a position of the log, and the position to continue from. The
+// argument most limits the number of events, unless a single command has appended more.
 func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], position) {
 	var batch []Event[[]byte]
 	events, bytes := l.after(p.count), 0

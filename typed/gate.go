@@ -37,8 +37,8 @@ type schemas struct {
 	others map[string]*schema // nil for one that can't be decoded
 }
 
-// newSchema returns the schema of an application. While that is too large, it omits types: first of the events, then of
-// the state, and then of the arguments.
+// newSchema returns the schema of an application. If the schema is too large, newSchema omits types until it fits:
+// first the events' types, then the state's type, and then the arguments' types.
 func (r *registry) newSchema() *schema {
 	var types []pack.Named
 	for _, f := range slices.SortedFunc(slices.Values(r.feeds), func(a, b *feed) int { return cmp.Compare(a.name, b.name) }) {
@@ -116,7 +116,8 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			return errNoExpiry // the member was rolled back, and has only just reported its schema
+			// The member was rolled back to an older release, and has only just reported its schema.
+			return errNoExpiry
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)

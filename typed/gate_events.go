@@ -40,7 +40,8 @@ func (s *schema) checkEvents(all []feedEvents) error {
 	return nil
 }
 
-// checkKeeps returns an error if this schema's program would lose data that the earlier program may have stored.
+// checkKeeps returns an error if the program with schema s would lose data that the program with schema earlier may
+// have stored.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")

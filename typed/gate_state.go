@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// A canary whose state has other types applies the same commands as the other members, but its state may lack a field,
-// or have one that they can't read. So it must not save that state in a snapshot. A rollback then restores the last
-// snapshot of the earlier program, and replays the log.
+// A canary is a member that is upgraded before the others. It applies the same commands, but its state type may lack a
+// field, or have a field that the others can't read. The canary must not save such a state in a snapshot. A rollback
+// then restores the last snapshot of the earlier program, and replays the log.
 
 // otherPrograms lists the members of a group whose schemas differ from this member's. It is immutable.
 type otherPrograms struct {
@@ -27,7 +27,7 @@ type otherProgram struct {
 	*schema
 	members []raft.PeerID
 	voters  int
-	earlier bool // it was in the group before this member's program
+	earlier bool // this program was in the group before this member's program
 }
 
 // otherPrograms returns the other programs in a configuration. There are none for a machine without a member.
@@ -55,8 +55,9 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 }
 
 // checkSaved returns an error if a state must not be saved or compared, because at least half of the voters run earlier
-// programs that are incompatible with it. Fewer voters don't count, or a lost member would keep the others from
-// compacting their logs. Nor do later programs, so a canary blocks nobody.
+// programs that are incompatible with it. Fewer than half are ignored, because otherwise one lost member would keep the
+// others from compacting their logs. Later programs are ignored too, so that a member which is upgraded first blocks
+// nobody.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0

@@ -9,9 +9,9 @@ import (
 )
 
 // history returns [Event].History. The caller holds the machine's lock. The result is a hash of the values that change
-// when a group loses or repeats its past: the life ID after an import or a new bootstrap, the configuration's recovery
-// entry after a forced recovery, and the entry in the snapshots' manifests after a restore in place. None of these is
-// part of the state, so members of release 7 can share a group with later ones.
+// when a group loses or repeats its past. An import or a new bootstrap changes the life ID. A forced recovery changes
+// the configuration's recovery entry. A restore in place changes raft.SnapshotMeta.Restored. None of these is part of
+// the state, so members of release 7 can share a group with later ones.
 func (a *actor) history() string {
 	conf := a.conf.Load()
 	var b []byte
@@ -23,8 +23,9 @@ func (a *actor) history() string {
 }
 
 // NotesRestore implements bridge.RestoreNoter. A member of release 7 drops the record of a restore with its next
-// snapshot. After its upgrade it would permanently disagree with the others, and [Event].History would change with each
-// election. So a restore is not recorded if the group has such a member, or has no schemas, as before release 7.
+// snapshot. After its upgrade, that member would forever compute a different [Event].History than the others, so
+// History would change with each election. Therefore a restore is recorded only if the group has schemas, which release
+// 7 introduced, and no member runs release 7.
 func (m *machine) NotesRestore(c raft.Configuration) bool {
 	return len(c.Schemas) > 0 && !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return !m.app.schemas.find(s.Data).knowsControl()

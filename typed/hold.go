@@ -36,8 +36,8 @@ func (m *machine) setHeld(held bool) {
 	}
 }
 
-// skipHeldAlarm skips the command of an alarm in a held group. The leader proposes none there, but a command proposed
-// for the previous state may be applied after the restore.
+// skipHeldAlarm skips the command of an alarm in a held group. The leader of a held group proposes no alarms. But an
+// alarm that was proposed before a held backup was restored may be applied after that restore.
 func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false

@@ -34,7 +34,7 @@ type keyTable struct {
 	// numbers maps each key to the sequence number of its record. It may still have some expired keys.
 	numbers map[hash]uint64
 	first   uint64 // the number of records[0]
-	// indexed holds the expired records whose keys may still be in numbers, followed by records.
+	// indexed holds the expired records whose keys may still be in the map numbers, followed by all unexpired records.
 	indexed      []keyRecord
 	replyBytes   uint64
 	droppedBytes uint64 // size of the dropped replies that the backing array of replies still references
@@ -53,8 +53,8 @@ type keyRecord struct {
 	at           int64 // in Unix milliseconds
 }
 
-// sweepKeys is how many expired keys one command deletes from the map. A million at once would block every member for
-// most of a second. A command adds only one key, so the map stays bounded.
+// sweepKeys is how many expired keys one command deletes from the map. Deleting a million keys at once would block
+// every member for most of a second. A command adds only one key, so the map stays bounded.
 const sweepKeys = 64
 
 // expire forgets the keys whose time has passed.

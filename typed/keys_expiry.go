@@ -16,9 +16,9 @@ import (
 // replay, and no delay or wrong clock lets a command run after its key was forgotten.
 //
 // Members of release 9e341301 can't decode such a command. While a group may have such a member, the leader rejects the
-// command, and Do resends it with an ordinary key. That form has a mark which old members ignore
-// (envelope.expiryOmitted), so that it is rejected in turn if it is delayed until the group has begun to forget keys
-// early.
+// command, and Do resends it with an ordinary key. The resent command carries the mark envelope.expiryOmitted, which
+// old members ignore. If that command is delayed until the group has begun to forget keys early, the mark causes it to
+// be rejected too.
 
 var (
 	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
@@ -28,13 +28,14 @@ var (
 )
 
 // admitsExpiry reports whether a command with an expiry may enter the log. After the first such command, the answer is
-// always yes. Otherwise each new member would block them until it has caught up and reported its schema.
+// always yes. Otherwise each new member would block such commands until it has caught up and reported its schema.
 func (m *machine) admitsExpiry() bool {
 	conf := m.conf.Load()
 	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
 }
 
-// attemptExpiring is [method.attempt] for a command whose key has an expiry. Cmd is that command without the expiry.
+// attemptExpiring is [method.attempt] for a command whose key has an expiry. cmd is the encoded command without the
+// expiry.
 func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
 	e, _ := decodeEnvelope(cmd) // this package has just encoded it
 	send := func(expires int64) error {

@@ -10,10 +10,10 @@ import (
 
 // failureWithKey returns the error that the caller of a command with a [Key] gets.
 //
-// Most refusals come before the table of keys is consulted. They say that this call has appended nothing, but the call
-// may be the retry of one that was applied. So that warning is added to every such error, unless the key was looked up
-// and the error is marked with [bridge.KeyUnused]. The outcome stays [raft.NotAppended], which describes only this
-// call.
+// Most refusals happen before the table of keys is consulted. They say that this call has appended nothing, but an
+// earlier call with the same key may have been applied. So every such error gets the warning [bridge.ErrKeyUnchecked],
+// unless the key was looked up and the error is marked with [bridge.KeyUnused]. The outcome stays [raft.NotAppended],
+// which describes only this call.
 func failureWithKey(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, bridge.ErrKeyUnused) {
 		return err

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// keyPressure tells the health check until when a [keyStore] is three quarters full, and full. It holds times instead
-// of a count, because only commands remove expired keys, and the warning must also end in an idle group.
+// keyPressure holds two times for the health check. A [keyStore] is at least three quarters full until high, and
+// completely full until full. A count of keys would not do: only commands remove expired keys, so the warning would
+// never end in an idle group.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 func (p *keyPressure) note(s *keyStore, l limits) {

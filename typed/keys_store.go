@@ -61,8 +61,8 @@ func (s *keyStore) advance(c *envelope, now int64) {
 	}
 }
 
-// recall returns the reply to a command whose key is known, and otherwise nil. It searches all tables, because the
-// attempts of one request arrive with different lifetimes left, and some may have lost their expiry on the way.
+// recall returns the reply to a command whose key is known, and otherwise nil. It searches all tables, because a retry
+// may belong to another table than the first attempt: it has less lifetime left, or it was sent without its expiry.
 func (s *keyStore) recall(key, command hash) []byte {
 	for i := range s.expiring {
 		if reply := s.expiring[i].recall(key, command); reply != nil {
@@ -72,8 +72,8 @@ func (s *keyStore) recall(key, command hash) []byte {
 	return s.ordinary.recall(key, command)
 }
 
-// timeLeft returns for how long the key of a command keeps that command from running. The result is negative if the key
-// is unused, and 0 if the key has expired, so that its use is unknown.
+// timeLeft returns how much longer the stored key of a command prevents that command from running again. The result is
+// negative if the key is unused. It is 0 if the key has expired, because then it is unknown whether the key was used.
 func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	const forever = time.Duration(math.MaxInt64)
 	if c.expiryOmitted && s.usesExpiry {
@@ -104,7 +104,8 @@ func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 	}
 	switch {
 	case c.expiryOmitted && s.usesExpiry:
-		// Another attempt of this request may have been applied with its expiry, and been forgotten since.
+		// Another attempt of this request may have been applied with an expiring key, which the group may have
+		// forgotten since.
 		return []byte{replyNeedsExpiry}
 	case c.expires != 0 && r.at > c.expires:
 		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
@@ -164,7 +165,7 @@ func (s *keyStore) expiringCount() (count uint64) {
 }
 
 // fewerExpiringAt returns a time by which there are fewer than n expiring keys if none is added, or 0 if there are
-// fewer now. With several tables that may be the case earlier.
+// fewer now. With several tables the result is only an upper bound.
 func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	count := s.expiringCount()
 	if n == 0 || count < n {

@@ -128,8 +128,8 @@ type Cursor string
 // position is a parsed [Cursor].
 type position struct {
 	count uint64 // number of events up to here
-	// stamp distinguishes the last event from another with the same number: one that a restore has discarded, or one of
-	// an earlier group with the same name.
+	// stamp distinguishes the last event from another event with the same number. A restore may have discarded that
+	// other event, or it may belong to an earlier group with the same name.
 	stamp uint64
 }
 

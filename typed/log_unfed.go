@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// unfedLog is a field of the state that is a [Log], and has no [Feed]: not yet, or no longer. The leader keeps it within
-// its limit as it would for a feed without deliveries, with the library's command trimName.
+// unfedLog is a [Log] field of the state for which the program has registered no [Feed]. The leader still keeps the log
+// within its limit, by proposing the library's command trimName.
 type unfedLog struct {
 	// path has the stored names of the fields that lead to the log, so it is the same in every release of a program.
 	path  string
@@ -56,7 +56,7 @@ func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})
 	if len(r.logs) > 0 && len(r.feeds) > 0 {
-		state = r.state.empty() // the function of a feed may rely on Rebuild
+		state = r.state.empty() // a feed's accessor function may use fields that Rebuild derives
 	}
 	for _, u := range r.logs {
 		if !slices.ContainsFunc(r.feeds, func(f *feed) bool { return f.log(state) == u.in(state) }) {
@@ -69,7 +69,8 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		var due bool
 		err := a.view(func(s any) { _, due = u.in(s).needsCleaning(nil) })
-		// A new configuration wakes the worker, so it continues when the last member is upgraded.
+		// Wait if a member is not upgraded yet. Each new configuration wakes the worker, so trimming continues after
+		// the last upgrade.
 		if err != nil || !due || a.conf.Load().checkUpgraded() != nil {
 			w.caughtUp()
 			return untilChange, err

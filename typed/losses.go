@@ -20,8 +20,8 @@ type inspections struct {
 // earlyLimit is how many values an inspection between snapshots may visit: a millisecond's worth.
 const earlyLimit = 10_000
 
-// inspectEarly lets a program warn long before its first snapshot. It inspects a small state
-// whenever the number of commands has doubled. The caller holds the lock.
+// inspectEarly inspects a small state whenever the number of applied commands has doubled, so that the member can warn
+// long before its first snapshot. The caller holds the lock.
 func (m *machine) inspectEarly(commands int) {
 	i := &m.inspections
 	if i.commands += uint64(commands); i.commands >= i.due {
@@ -40,7 +40,8 @@ func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	return m.app.state.inspected.Inspect(m.state, math.MaxInt)
 }
 
-// noteLosses finishes an inspection, unless that was given up. It needs no lock.
+// noteLosses finishes an inspection, and stores the losses that it finds. found is nil if the inspection was abandoned.
+// The caller needs no lock.
 func (i *inspections) noteLosses(found *pack.Inspection) {
 	if found != nil {
 		i.losses.Store(new(found.Losses()))

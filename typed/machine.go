@@ -89,8 +89,8 @@ func (m *machine) Apply(e raft.Entry) any {
 	return b.Result(0)
 }
 
-// ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails
-// the member: others may understand it, so a refusal would let the states diverge.
+// ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails the member: other
+// members may understand the command, so merely refusing it would let the states diverge.
 func (m *machine) ApplyBatch(b *fsm.Batch) error {
 	defer m.notify()
 	m.mu.Lock()
@@ -137,7 +137,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	if reply, ok := m.applyOwn(&c); ok {
 		return reply, nil
 	}
-	if version := m.version.Load(); c.since > version { // the command has bypassed the leader's version check; see [CommandOf.Encode]
+	// This happens only if the command has bypassed the leader's version check. See [CommandOf.Encode].
+	if version := m.version.Load(); c.since > version {
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
 	now := e.Time.UnixMilli()

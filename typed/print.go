@@ -142,7 +142,7 @@ func replaceLog(pointer any) any {
 	holder, ok := pointer.(interface {
 		content() (*eventLog, reflect.Type)
 	})
-	if !ok || reflect.TypeOf(pointer).Elem().NumField() > 1 { // a state that embeds a Log has more to show
+	if !ok || reflect.TypeOf(pointer).Elem().NumField() > 1 { // a struct that embeds a Log also has other fields to print
 		return nil
 	}
 	l, valueType := holder.content()

@@ -35,7 +35,8 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 // all three steps have succeeded.
 func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
 	return func(encoded []byte) (recoded []byte, ok bool) {
-		defer func() { _ = recover() }() // a panic would fail every member, although only a reply is affected
+		// Recover, because a panic here would stop every member, although only one reply is affected.
+		defer func() { _ = recover() }()
 		var value A
 		if from.decode(encoded, &value) != nil {
 			return nil, false
@@ -72,8 +73,9 @@ func (m *method) inherit(list []predecessor) error {
 	return nil
 }
 
-// inheritedReply returns the reply to a command whose key one of its predecessors has used for the
-// same request, or nil. Such a reply is never stored, so programs may differ in it.
+// inheritedReply returns the stored reply if a predecessor of the command has applied the same request with the same
+// key, and otherwise nil. The returned reply is never stored again, so members with different programs may return
+// different replies.
 func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil

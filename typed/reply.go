@@ -23,9 +23,9 @@ var (
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
-// A reply is the encoded outcome of a command or a query. It is bytes, so that the first caller gets the same as a
-// retry, and shares no memory with the state. Its first byte is one of these kinds, and the comments say what follows.
-// The numbers are part of the format of snapshots.
+// A reply is the encoded outcome of a command or a query. It is a byte string, so that the first call and a retry get
+// equal results, which share no memory with the state. Its first byte is one of these kinds, and the comment on each
+// kind says what follows that byte. The numbers are part of the format of snapshots.
 const (
 	replyResult   = 0 // the encoded result
 	replyRefusal  = 1 // the error's text, then the sentinels' texts, each with a length prefix
@@ -86,14 +86,15 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
-// Is gives the error the mark [bridge.ErrFinal], unless its cause is the condition of the member that was asked.
-// Another member, or the same one later, may then serve the call.
+// Is makes the error match [bridge.ErrFinal], unless the cause is one of memberConditions. In that case another member
+// may serve the call, or the same member may serve it later.
 func (e finalError) Is(target error) bool {
 	return target == bridge.ErrFinal &&
 		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
 }
 
-// memberConditions say that a member is a witness, has no room, is behind in an upgrade, or no longer runs.
+// memberConditions are the errors that depend on the member that was asked. They mean that it is a witness, has no
+// capacity, is not upgraded yet, or no longer runs.
 var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion, raft.ErrStopped, raft.ErrFailed}
 
 // decodeReply stores the result of a reply in the value that result points to, or returns the error that the reply means.

@@ -72,15 +72,16 @@ func (s *savepoint) rollBack() {
 }
 
 func (s *savepoint) end() {
-	s.before.SetZero() // or it would keep the replaced values alive
+	s.before.SetZero() // otherwise the copy would keep the replaced values alive
 	s.state = reflect.Value{}
 }
 
 // logIn returns the content of a [Log], which is addressable.
 func logIn(v reflect.Value) *eventLog { return (*eventLog)(v.Field(0).Addr().UnsafePointer()) }
 
-// reserveFor makes room for the events that a command has appended to changed, which is about to be discarded.
-// Otherwise, once the array is full, every trial and every failed command would copy all events to a larger array.
+// reserveFor grows the capacity of l by the number of events that a command has appended to changed. changed is the
+// copy of l that is about to be discarded. Without this, once l's array is full, every trial and every failed command
+// would copy all events to a larger array.
 func (l *eventLog) reserveFor(changed *eventLog) {
 	if changed.count() > l.count() {
 		l.events = slices.Grow(l.events, min(int(changed.count()-l.count()), len(changed.events)))

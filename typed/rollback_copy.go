@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// copier makes deep copies of the values of one type, for the small fields of a state. A nil copier is that of a flat
-// type, which needs no work.
+// copier makes deep copies of the values of one type, for the small fields of a state. The copier is nil for a flat
+// type, which an assignment copies completely.
 type copier struct {
 	// elem copies the elements of a pointer, slice, array or map.
 	elem   *copier
@@ -141,7 +141,7 @@ func (c *copier) detach(at *copying, v reflect.Value) {
 
 func (c *copier) detachList(at *copying, v reflect.Value) {
 	if v.Kind() == reflect.Slice {
-		fresh := reflect.MakeSlice(v.Type(), v.Len(), v.Len()+1) // many commands append one element
+		fresh := reflect.MakeSlice(v.Type(), v.Len(), v.Len()+1) // leave room, because many commands append one element
 		reflect.Copy(fresh, v)
 		at.bytes += uintptr(v.Len()) * v.Type().Elem().Size()
 		v.Set(fresh)

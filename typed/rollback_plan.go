@@ -18,8 +18,8 @@ type rollbackPlan struct {
 
 	// impossible says why some field can't be rolled back at all.
 	impossible error
-	// costly says which field has to be copied although it is not tagged as small. Such a plan works, so a program
-	// without [Atomic] uses it to replay atomic commands.
+	// costly says which field has to be copied although it is not tagged as small. Rolling back still works in that
+	// case, so a program without [Atomic] uses it to replay atomic commands.
 	costly error
 }
 
@@ -125,7 +125,8 @@ func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 		f.path, t, instead))
 }
 
-// checkCopies panics if a command has left a small field that the next command's savepoint could not copy.
+// checkCopies panics if a command has left a value in a small field that the savepoint of the next command could not
+// copy.
 func (p *rollbackPlan) checkCopies(state any) {
 	for _, f := range p.small {
 		if f.copier.mayFail() {

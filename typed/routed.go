@@ -60,7 +60,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		if reply, err = r.Query(ctx, call); err != nil {
 			break
 		}
-		// Drop the options, so that later reads are linearizable, and never older than this one on any replica.
+		// Drop the options after the first read. Later reads are then linearizable, so no replica can return an older
+		// result than this reply.
 		sum := sha256.Sum256(reply)
 		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return

@@ -49,8 +49,9 @@ func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	return state, err
 }
 
-// encodedState is the fsm.Saver for a drafted state. With the user's methods or codec, it first checks that the state
-// can be decoded. A snapshot replaces the log, so one that can't be restored would lose the state.
+// encodedState is the fsm.Saver for a drafted state. If the user's methods or codec have encoded a part, it first
+// checks that the state can be decoded. A snapshot replaces the log, so a snapshot that can't be restored would lose
+// the state.
 type encodedState struct {
 	draft *pack.Draft
 	check func(context.Context) error // nil if no check is needed
@@ -169,7 +170,7 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
 	m.staged.Store(flags&flagStaged != 0)
-	if m.member != nil { // a test without a member may pass a reader that is only a stream
+	if m.member != nil { // in a test without a member, r may be a plain stream without metadata
 		m.restored = r.Meta().Restored
 	}
 	m.setHeld(flags&flagHeld != 0)
@@ -240,7 +241,7 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
 		var events []feedEvents
-		if _, checksItself := state.(fsm.BackupChecker); !checksItself { // otherwise the state is still empty
+		if _, checksItself := state.(fsm.BackupChecker); !checksItself { // a state that checks backups itself was not restored
 			events = m.app.eventsOf(state)
 		}
 		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes(), events)

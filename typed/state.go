@@ -30,8 +30,8 @@ type stateType struct {
 	savesItself bool
 	digests     bool
 
-	// rollback says how an atomic command is undone. An application without [Atomic] has one too, because its log may
-	// have commands of a release that had the option.
+	// rollback says how an atomic command is undone. An application without [Atomic] needs this plan too, because its
+	// log may have commands from a release that had the option.
 	rollback rollbackPlan
 }
 
@@ -56,7 +56,8 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	if t.rollback = newRollbackPlan(t.goType, t.rebuild != nil); !o.atomic {
 		return t, nil
 	}
-	// An atomic state keeps its indexes in Maps that may be unexported. Those get the same guards as the stored Maps.
+	// An atomic state may keep its indexes in unexported Maps. Add them to t.maps, so that they too are allocated in
+	// advance and are read-only in queries.
 	for _, at := range t.rollback.tables {
 		if !slices.ContainsFunc(t.maps, func(index []int) bool { return slices.Equal(index, at) }) {
 			t.maps = append(t.maps, at)
@@ -211,8 +212,9 @@ func (t *stateType) decode(r io.Reader, s any) error {
 }
 
 // digestZeros returns how the digests of a group encode zero fields that marshal themselves, such as a decimal. Release
-// 8c3307c8 includes them, so a program that adds such a field would seem to have diverged. They are omitted only while
-// the members' programs differ, and no member runs 8c3307c8, which reports no schema.
+// 8c3307c8 includes such fields in its digests. By that rule, a program that adds such a field would seem to have
+// diverged. So the fields are omitted while the members' programs differ, unless a member may run 8c3307c8. That
+// release reports no schema.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

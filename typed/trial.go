@@ -43,8 +43,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		return nil, err
 	}
 	refusal, p := result.refusal, result.panic
-	// Report the version instead of the failure. The command may rely on a state that exists only in its own version,
-	// and its caller may have a fallback.
+	// If the group's version is too low for the command, report that instead of the trial's failure. The command may
+	// rely on a state that exists only in the later version, and its caller may have a fallback.
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
@@ -59,8 +59,9 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	if atomic {
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
-	// A command that has run may well panic if it runs again. Its retry must get the first result, unless the key expires
-	// before the retry is committed.
+	// The key is known, so this is the retry of a command that has already run, and running it again may well panic.
+	// Propose it all the same, because the retry must get the first result unless the key expires before the retry is
+	// committed.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {
@@ -81,8 +82,9 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
-// BeforeTrial returns a command without its flag and refusal, so that a session recognizes a retry whose trial had
-// another result. A command of an application without [Atomic] stays as it is.
+// BeforeTrial returns a command without the atomic flag and the refusal that a trial may have added. So a session
+// recognizes a retry even if the retry's trial had another result. A command of an application without [Atomic] is
+// returned unchanged.
 func (m *machine) BeforeTrial(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
@@ -177,7 +179,7 @@ type panicLog struct {
 	unlogged int
 }
 
-// admit counts a panic, and reports whether to log it. If so, it also returns how many were left out before it.
+// admit counts a panic, and reports whether to log it. If so, it also returns how many earlier panics were not logged.
 func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

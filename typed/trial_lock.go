@@ -9,8 +9,8 @@ import (
 // may hold that lock, and a sync.RWMutex can't be abandoned.
 type trialLock struct {
 	once sync.Once
-	// turn is full while a trial runs, or while a goroutine waits for the machine's lock on behalf of one. So a state
-	// machine that hangs costs one goroutine, however many callers give up.
+	// turn is a semaphore. It is taken while a trial runs, or while a goroutine waits for the machine's lock on behalf
+	// of a trial. So a state machine that hangs costs one goroutine, however many callers give up.
 	turn chan struct{}
 }
 

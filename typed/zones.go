@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Members of release 8c3307c8 decode a wrapped time in their machine's zone, so calendar arithmetic on it gives other
-// results than in this release. An entry must have the same effect on all members, and in every replay. So it is
-// applied by the old rule if such a member may have been a voter at that entry.
+// Members of release 8c3307c8 decode a wrapped time in their machine's zone, so calendar arithmetic on that time gives
+// other results than in this release. An entry must have the same effect on all members, and in every replay. So an
+// entry is applied with local zones if a member of 8c3307c8 may have been a voter at that entry.
 
 // followZones sets localTimes for a new configuration: it is true while any voter may run release 8c3307c8.
 func (m *machine) followZones(c *raft.Configuration) {
@@ -19,7 +19,8 @@ func (m *machine) followZones(c *raft.Configuration) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.localTimes = local
-		m.app.state.setLocalTimes(m.state, local) // or the state would differ from one that is restored later
+		// Convert the stored times too, or the state would differ from a state that is restored later.
+		m.app.state.setLocalTimes(m.state, local)
 	}
 }
 

@@ -24,7 +24,7 @@ type Tree struct {
 	generation uint64
 
 	frozen atomic.Bool  // Freeze was called in this generation
-	ranged atomic.Bool  // a range has begun in this generation
+	ranged atomic.Bool  // Range was called in this generation
 	ranges atomic.Int64 // number of Range calls in progress
 
 	// journal records each change of an entry. It is nil unless the changes may have to be undone.
@@ -199,8 +199,8 @@ func (t *Tree) set(n *node, key string, value []byte) {
 	}
 }
 
-// splitIfFull halves a child that has too many items. Both halves get arrays that just fit, because
-// keys often come in order, and then the first half never grows again.
+// splitIfFull halves a child that has too many items. Neither half gets spare capacity, because keys are often inserted
+// in ascending order, and then the first half never grows again.
 func (t *Tree) splitIfFull(n *node, i int) {
 	if all := n.items[i].child.items; len(all) > maxItems {
 		left, right := all[:len(all)/2], all[len(all)/2:]

@@ -70,10 +70,11 @@ type printer struct {
 	depth  int
 	fields map[reflect.Type][]field
 
-	// seen has the references that lead to the current value, which ends cycles.
+	// seen holds the references on the path to the current value, to detect cycles.
 	seen map[reference]bool
-	// private is set inside an unexported field. There a reference stays in seen, because the nodes of an index may be
-	// reached in exponentially many ways.
+	// private is true while the printer is inside an unexported field. References are then never removed from seen, so
+	// each is written once. Otherwise the nodes of an index, which many paths may reach, could be written exponentially
+	// often.
 	private bool
 }
 
@@ -164,8 +165,8 @@ func (p *printer) special(v reflect.Value) bool {
 
 var timeType = reflect.TypeFor[time.Time]()
 
-// marshals reports whether a type's own methods write its values. A struct that is stored field by field is also
-// written so, because its methods may hide fields, or hold a whole Map in memory.
+// marshals reports whether values of t are written by their own MarshalJSON or MarshalText method. It returns false for
+// a struct that is stored field by field, because such a method may hide fields, or hold a whole Map in memory.
 func marshals(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	if !pointer.Implements(reflect.TypeFor[json.Marshaler]()) &&
@@ -244,7 +245,8 @@ func (p *printer) follow(v reflect.Value) {
 	}
 }
 
-// detached writes a value that was decoded just for this, and keeps no reference to it. It reports whether to go on.
+// detached writes a temporary value that was decoded only for printing, and keeps no reference to that value. It
+// returns false once the printer has failed.
 func (p *printer) detached(v reflect.Value) bool {
 	seen, lines := p.seen, p.Lines
 	p.seen, p.Lines = nil, false

@@ -40,7 +40,7 @@ func appendFields(all []field, t reflect.Type, outer []int) []field {
 		options := strings.Split(f.Tag.Get("json"), ",")
 		name, index := options[0], append(slices.Clone(outer), f.Index...)
 		if options = options[1:]; f.Tag.Get("json") == "-" {
-			name, options = f.Name, []string{"omitzero"} // the tag hides it from clients, but it is stored
+			name, options = f.Name, []string{"omitzero"} // `json:"-"` hides the field, but it is still stored
 		}
 		if f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !pack.IsTable(f.Type) && !marshals(f.Type) {
 			all = appendFields(all, f.Type, index)

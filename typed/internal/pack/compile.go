@@ -190,7 +190,8 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		c.types[t] = p
 	} else if t.Name() != "" {
 		c.types[t] = p
-		// Compile t again wherever else it occurs, so that c.uses records the structs in it for each place.
+		// Remove t from the cache afterwards. Each occurrence of t is then compiled again, so c.uses records every
+		// place at which t's structs occur.
 		defer delete(c.types, t)
 	}
 	switch t.Kind() {

@@ -173,7 +173,7 @@ func (w *writer) expand(p piece, from int) {
 }
 
 // between returns the holes that belong to the value encoded in the byte range from..to. A hole at offset from belongs
-// to the previous value, because no value in such a range begins with a hole: a collection begins with its length, a
+// to the previous value, because no value in such a range begins with a hole. A collection begins with its length, a
 // [Pinner] with its first byte, and a table is never inside a collection.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {

@@ -9,8 +9,9 @@ import (
 )
 
 // A foreign codec may ignore a type's marshaling methods, as encoding/json ignores MarshalBinary. The type alone
-// doesn't show whether that loses data, because often the exported fields are all there is. So values are passed
-// through the codec, and the output of their own marshaling method is compared before and after.
+// doesn't show whether data is then lost, because the exported fields often hold all of the data. So each value makes a
+// round trip through the codec, and the output of its own marshaling method is compared before and after the round
+// trip.
 
 // hides reports whether t has a field, such as an unexported one, that only its marshaling methods can store.
 func (c *compiler) hides(t reflect.Type) bool {

@@ -392,7 +392,7 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				left = append(left, pair{same.part, f.part})
 			}
 		default:
-			// An unused key or elem is 0, which is partAny.
+			// A part without a key or elem has 0 in that field, which is partAny.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}

@@ -14,16 +14,18 @@ import (
 type ownType struct {
 	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
 	zero []byte
-	// zeroReturns is true if zero unmarshals to the zero value, so that any value with this encoding counts as zero.
+	// zeroReturns is true if unmarshaling the bytes in the field zero yields the zero value. Any value with that
+	// encoding then counts as zero.
 	zeroReturns bool
-	// zeroFails is true if UnmarshalBinary rejects zero, as it does for a null uuid.NullUUID.
+	// zeroFails is true if UnmarshalBinary rejects the encoding of the zero value, as it does for a null uuid.NullUUID.
 	zeroFails bool
-	// zeroDiffers is true if zero unmarshals to a value that behaves differently from the zero value, for example
-	// because it has an allocated map. Commands may rely on that.
+	// zeroDiffers is true if the zero value behaves differently after a round trip, for example because UnmarshalBinary
+	// allocates a map. Commands may rely on that difference.
 	zeroDiffers bool
 	// wrapsTime is true if the type only wraps a time.Time, and has the same encoding.
 	wrapsTime bool
-	// hides is true if a foreign codec can reach all fields only through the type's methods.
+	// hides is true if the type has a field that a foreign codec can store only by calling the type's marshaling
+	// methods.
 	hides bool
 	// pins is true if the type's only field is a Pinner.
 	pins bool
@@ -155,8 +157,8 @@ func catch(err *error) {
 type Zeros uint8
 
 const (
-	// KeepZero never omits the field, like release 8c3307c8. As with OmitBlank, a value has the same encoding before
-	// and after a round trip, which digests need.
+	// KeepZero never omits the field, which is how release 8c3307c8 encodes. Digests can use KeepZero and OmitBlank,
+	// because with either a value has the same encoding before and after a round trip.
 	KeepZero Zeros = iota
 	// OmitZero omits the field if it is the Go zero value.
 	OmitZero
@@ -173,8 +175,8 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// Keep a zeroDiffers field in an argument or a result. In every release, the receiver has got the map or pointer
-	// that UnmarshalBinary allocates, and it may depend on that.
+	// Don't omit a field with zeroDiffers from an argument or a result. Every release so far has given the receiver the
+	// map or pointer that UnmarshalBinary allocates, and the receiver may depend on that.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -192,8 +194,8 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned defers the encoding of a [Pinner] by leaving a hole, and reports whether it did. It does so only for content
-// that is long enough to need the 32-bit length code, because that first byte must be written now.
+// pinned defers the encoding of a [Pinner] by leaving a hole, and reports whether it did. The value's type code must be
+// written now. So only content that is certain to need the code for a 32-bit length is deferred.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()
@@ -226,8 +228,8 @@ func (r *reader) marshaled(own *ownType, v reflect.Value, data []byte) {
 	}
 }
 
-// noOffset is the zone of a decoded time that was local on a machine running in UTC. It is distinct from time.UTC,
-// which is marshaled differently.
+// noOffset is the zone that a decoded time gets if its original was in the local zone of a machine that runs in UTC. It
+// can't be time.UTC, because a time in time.UTC is marshaled differently.
 var noOffset = time.FixedZone("UTC", 0)
 
 // fixZone replaces the zone of t with a fixed offset, so that t is the same on every machine. UnmarshalBinary of

@@ -96,8 +96,8 @@ func (t *Table) Stored(key any) []byte {
 	return b
 }
 
-// Track makes a journal record the changes of the table's present entries. A table that has never been used needs no
-// journal, because a copy of it stays empty.
+// Track makes a journal record the changes of the table's present entries. A table without a tree needs no journal,
+// because a copy of that table shares nothing with it, and so stays empty.
 func (t *Table) Track(j *btree.Journal) {
 	if t.tree != nil {
 		j.Track(t.tree)

@@ -21,7 +21,8 @@ func (t *Table) report(key, value any, write bool) {
 	}
 }
 
-// callWatcher passes on copies, so that the key and the value of a table without a watcher can stay on the stack.
+// callWatcher passes copies of the key and the value to the watcher. The originals then don't escape to the heap, which
+// would also slow down tables without a watcher.
 func (t *Table) callWatcher(key, value any, write bool) {
 	var shallow any
 	if value != nil {

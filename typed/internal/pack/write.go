@@ -54,8 +54,8 @@ type writer struct {
 	skipTables bool               // write tables without their entries
 }
 
-// The type codes of MessagePack, which are the first byte of a value. A code with a size in its name is followed by the
-// codes for the wider sizes.
+// The type codes of MessagePack, which are the first byte of a value. If a name includes a size, as codeBytes8 does,
+// the next higher numbers are the codes for the wider sizes.
 const (
 	codeMap     = 0x80 // the low bits hold the length
 	codeList    = 0x90 // the low bits hold the length

@@ -9,8 +9,8 @@ import (
 // drops fields that it doesn't know. But if a field was renamed, the reader would return a plausible zero. To detect
 // that, results include their zero fields, so a missing field means that the writer doesn't have it.
 
-// WriteZeros makes [Type.Append] write the zero fields of each struct that is not zero itself. And
-// [Type.DecodeKnown] then fails for a struct in which one field is unknown and another is missing.
+// WriteZeros makes [Type.Append] write the zero fields of each struct that is not zero itself. It also makes
+// [Type.DecodeKnown] fail for a struct in which one field is unknown and another is missing.
 func (t *Type) WriteZeros() { t.zeros = true }
 
 // writtenIfZero reports whether WriteZeros applies to f. It excludes arrays and types that marshal themselves, whose
