@@ -31,7 +31,7 @@ func runProcess(process *cluster.Cluster, dir string) *running {
 		leave: func(ctx context.Context) error {
 			endUndrain()
 			if _, seeking := c.Pilot().Member(); seeking && countStored(c) == 0 {
-				return nil // it has never joined
+				return nil // the process has never joined the cluster
 			}
 			if err := drainSelf(ctx, c, dir); err != nil {
 				return err
@@ -58,7 +58,8 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 		}
 	}
 	for {
-		// Check the directory group too: it lists a new group's replicas before they are stored.
+		// Check the directory group too, because it lists a new group's replicas before their processes have stored
+		// them.
 		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
 		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), countStored(c)
 		if !placed && stored == 0 {

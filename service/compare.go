@@ -11,8 +11,8 @@ import (
 // compareAfter is about how long after a change the members compare their states by default.
 const compareAfter = time.Hour
 
-// comparer is a state machine of package typed, which knows when its state changes, and what a
-// comparison would cost.
+// comparer is implemented by the state machines of package typed. They schedule comparisons themselves, because they
+// know when the state changes and what a comparison costs.
 type comparer interface{ CompareAfterChanges(about time.Duration) }
 
 // compareByDefault enables the default comparisons of the members' states, unless they are configured or disabled.
@@ -28,7 +28,7 @@ func (c *Config) compareByDefault(o *node.Options) {
 		"a plain state machine; implement fsm.Digester, and use --verify")
 }
 
-// verifyFlag is --verify, for which 0 is not the same as leaving it out.
+// verifyFlag is the flag --verify. It distinguishes an explicit 0, which disables comparisons, from an absent flag.
 type verifyFlag struct {
 	flag.Getter
 	never *bool

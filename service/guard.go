@@ -56,7 +56,8 @@ func (c *Config) checkPassword(r *http.Request) error {
 	return nil
 }
 
-// hasPassword reports whether r carries the password, with or without the newline or quotes that a file may have added.
+// hasPassword reports whether r carries the password. It also accepts the password without the newline or the quotes
+// that may have come with it from a file.
 func hasPassword(r *http.Request, password string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {

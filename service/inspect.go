@@ -21,7 +21,8 @@ func (c *Config) arguments() []string {
 func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 
 // inspect runs the "inspect" subcommand. It uses no setting but the version, so it also works where a member could not
-// start. It calls only state machines of package typed, because others may have files of their own.
+// start. It uses m only if m is a state machine of package typed, because other state machines may have files of their
+// own.
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Printable)

@@ -29,7 +29,7 @@ func Key(r *http.Request, scope string) typed.DoOption {
 	}
 	var expires time.Time
 	if date := r.Header.Get(expiresHeader); date != "" {
-		expires, _ = http.ParseTime(date) // without a valid date the key is only kept longer
+		expires, _ = http.ParseTime(date) // an invalid date only makes the group keep the key longer
 	}
 	return typed.ExpiringKey(key, expires)
 }

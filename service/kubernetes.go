@@ -28,8 +28,8 @@ const (
 
 	// askPause is the delay before each request to Kubernetes. See statefulset.Facts for its minimum.
 	askPause = time.Second
-	// blindTime is how long a stopping pod waits for the first answer from Kubernetes, or for statefulset.ErrGone to
-	// clear.
+	// blindTime is how long a stopping pod waits for the first answer from Kubernetes. It is also how long the pod
+	// tolerates statefulset.ErrGone.
 	blindTime = 15 * time.Second
 	// permitPause is the interval between checks of the bootstrap permit, once the group exists.
 	permitPause = 20 * time.Second
@@ -89,8 +89,9 @@ func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	}
 }
 
-// bootstrap runs on pod 0, and bootstraps the group if the pod holds the permit or can claim it. Once the member runs,
-// it keeps claiming any new permit, which appears when a tool replaces the ConfigMap.
+// bootstrap runs on pod 0, and bootstraps the group if the pod holds the permit or can claim it. A tool that replaces
+// the ConfigMap creates a new, unclaimed permit. So once the member runs, bootstrap keeps checking for a new permit,
+// and claims it.
 func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	for logged := false; ; logged = true {
 		err := p.tryBootstrap(ctx, pilot.Bootstrap)
@@ -126,7 +127,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 			}
 			return os.Remove(file)
 		case statefulset.Claim:
-			// An earlier claim that got no answer may still succeed, so its ticket is kept.
+			// Reuse a stored ticket, because an earlier claim with that ticket may have got no answer, and may still
+			// succeed.
 			if len(stored) == 0 {
 				stored = []byte(rand.Text())
 				err = writeFile(file, stored)

@@ -113,7 +113,8 @@ func fail(w http.ResponseWriter, err error) {
 		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
-	if expired, ok := errors.AsType[bridge.KeyExpired](err); ok { // so that the client can correct its clock
+	// Send the group's time, so that the client can correct its estimate of that time.
+	if expired, ok := errors.AsType[bridge.KeyExpired](err); ok {
 		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
 	}
 	f := failure{err.Error(), changed, next}
@@ -152,8 +153,8 @@ func classify(err error) (status int, changed, next string) {
 		// json.Decoder, like other readers, returns these errors for an empty or truncated body.
 		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrKeyReused):
-		// This may still be a retry: an earlier release of the program may have built a different command from the same
-		// request.
+		// The request may still be a retry: an earlier release of the program may have built a different command from
+		// the same request.
 		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
 			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
 	case errors.As(err, new(bridge.KeyExpired)):

@@ -90,7 +90,7 @@ func (r *response) WriteHeader(status int) {
 	}
 	f := failure{Next: "make the request smaller",
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
-	if r.body.read.Load() == 0 { // otherwise the handler may have applied a part
+	if r.body.read.Load() == 0 { // if the handler has read a part of the body, it may have applied that part
 		f.Changed = "no"
 	}
 	if r.keyed {

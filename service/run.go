@@ -89,8 +89,8 @@ func (c *Config) run(
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
-	// Let a second signal kill the process, but not in a pod: a restarted kubelet repeats its signal, and kills the pod
-	// itself after the grace period.
+	// Let a second signal kill the process, except in a pod. A restarted kubelet repeats its signal, and the kubelet
+	// kills the pod anyway after the grace period.
 	if pod == nil {
 		context.AfterFunc(ctx, release)
 	}
@@ -147,7 +147,7 @@ func (r *running) serve(
 		return errors.Join(err, stop(r.stop))
 	}
 	mux := http.NewServeMux()
-	if !s.config.Node.Witness { // routes may also start work that needs the state
+	if !s.config.Node.Witness { // on a witness, skip routes, which may start work that needs the state
 		routes(b, mux)
 	}
 	if pod == nil {

@@ -212,8 +212,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
 			cancel: cancel}
 		ends.body = w.body
-		// Without a MaxBytesReader, Request.ParseForm applies its own lower limit, with an error that can't be
-		// identified.
+		// Wrap the body in a MaxBytesReader that has no real limit. Otherwise Request.ParseForm applies its own lower
+		// limit, and fails with an error that can't be identified.
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
 	(*h).ServeHTTP(w, r)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// cutoffTime is how long one write of a stream may block once a shutdown has ended that stream. The handover of
-// leadership waits for all handlers, and a platform may kill the process after ten seconds.
+// cutoffTime is how long one write of a stream may block once a shutdown has ended that stream. It is short, because
+// the handover of leadership waits for all handlers, and a platform may kill the process after ten seconds.
 const cutoffTime = time.Second
 
 // cutoff is the part of a [response] that interrupts a blocked write in a shutdown. Ending the stream's context can't
@@ -19,7 +19,7 @@ type cutoff struct {
 	// writing is true while the handler is inside a write that may block. Only then may another goroutine use the
 	// response, because net/http recycles a response when its handler returns.
 	writing bool
-	// hurried is nil until a shutdown ends the stream. Then it is the stream's request.
+	// hurried is the stream's request once a shutdown has ended the stream, and nil before.
 	hurried *http.Request
 	// generation changes with each write, so that a timer can tell whether its write is still the current one.
 	generation uint64
@@ -60,7 +60,8 @@ func (r *response) scheduleCutoff() {
 	if request == nil || !r.cutoff.writing {
 		return
 	}
-	// In HTTP/1 a deadline is not enough, because closing a TLS connection after it would block for five more seconds.
+	// In HTTP/1, close the connection directly. A write deadline is not enough, because closing a TLS connection after
+	// a timed-out write would block for five more seconds.
 	closeAfter := cutoffTime
 	if request.ProtoMajor > 1 {
 		// Other requests may share the connection, so try to reset only this stream first. The reset can't be sent if

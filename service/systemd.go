@@ -43,7 +43,7 @@ func (n notifier) run(ctx context.Context, s *Server) {
 	}
 	for last := ""; ; {
 		if n.watchdog > 0 && s.probe(ctx, "/healthz").OK {
-			_ = n.send("WATCHDOG=1") // the next attempt may still be in time
+			_ = n.send("WATCHDOG=1") // if this fails, the next notification may still be in time
 		}
 		state := "READY=1\nSTATUS=ready"
 		if s.draining.Load() {

@@ -63,8 +63,8 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 	return p, nil
 }
 
-// eachBackup calls use with the verified backup of the chosen group, or concurrently with those of all groups. It
-// returns the name of their cluster.
+// eachBackup verifies the backup of the chosen group, and calls use with it. If all is true, it does so concurrently
+// for every group. It returns the name of the groups' cluster.
 func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File

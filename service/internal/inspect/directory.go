@@ -65,7 +65,7 @@ func starts(d *datadir.Stopped) (all []raft.LogID) {
 func startFor(d *datadir.Stopped, last raft.Index) (raft.LogID, error) {
 	for _, s := range d.Snapshots {
 		if s.Last.Index == last && !s.Mark {
-			return s.Last, nil // this needs no log
+			return s.Last, nil // the snapshot ends exactly at last, so no log is needed
 		}
 	}
 	if d.LogError != nil {

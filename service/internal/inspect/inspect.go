@@ -223,7 +223,8 @@ func (e printableError) Error() string { return escapeText(e.error.Error()) }
 // Unwrap is for [errors.Is].
 func (e printableError) Unwrap() error { return e.error }
 
-// contextWriter fails once its context has ended, because the program may have caught the operator's signal.
+// contextWriter is a writer that fails once its context has ended. That stops the output if the program has caught the
+// operator's signal, and so is not killed by it.
 type contextWriter struct {
 	ctx context.Context
 	w   io.Writer

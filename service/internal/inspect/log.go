@@ -71,8 +71,8 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	})
 }
 
-// replayForLog returns a replay that starts early enough to give as many printed entries as possible an outcome, or
-// nil.
+// replayForLog returns the replay that computes the outcomes of the printed entries, or nil if there can be none. The
+// replay starts early enough to cover as many of those entries as possible.
 func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *replay {
 	if r.noReplay || r.Machine == nil {
 		return nil

@@ -27,8 +27,8 @@ func (r *request) newReplay() *replay {
 // replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
 func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
 	p := r.newReplay()
-	// Call GateOf as a member would, because it makes the machine apply some entries by the rules of an earlier
-	// release.
+	// Call GateOf as a member would. The call tells the machine its member's ID, without which it would not apply old
+	// entries by the rules of an earlier release.
 	bridge.GateOf(d.Member.ID, p.machine)
 	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
 	if start.Index == 0 {

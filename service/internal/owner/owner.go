@@ -60,8 +60,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	local, remote = plain(local), plain(remote)
 	rows := bufio.NewScanner(table)
 	for rows.Scan() {
-		// Skip sockets without an inode. They are closed, and listed as root's, so a proxy could otherwise pass for
-		// root by sending a request and closing at once.
+		// Skip sockets without an inode. Such a socket is closed, and Linux lists root as its owner. Otherwise a proxy
+		// could pass for root by sending a request and closing at once.
 		row := strings.Fields(rows.Text())
 		if len(row) > inodeColumn && row[inodeColumn] != "0" &&
 			isAddress(row[localColumn], local) && isAddress(row[remoteColumn], remote) {

@@ -12,7 +12,7 @@ import (
 )
 
 // patience is how long the set of ready pods must be stable before an unready pod may stop. It is longer than an
-// election, and than the time that a probe needs to detect a stopped pod.
+// election takes, and longer than a probe needs to detect a stopped pod.
 const patience = 20 * time.Second
 
 // Pod is what Kubernetes says about a pod.
@@ -29,7 +29,8 @@ type View struct {
 }
 
 // Facts holds the inputs of [Decide] for a pod that was asked to stop. The View must be taken at least a second after
-// that request, so that it shows all deletions from the same second.
+// that request, because deletion times are in whole seconds, and the View must show every pod that was deleted in the
+// same second.
 type Facts struct {
 	View
 	Steady  time.Duration // how long the set of ready pods has been unchanged
@@ -40,7 +41,8 @@ type Facts struct {
 	Members int // number of members of the group, or of the cluster's directory group
 	// Trouble describes a problem that this member sees in another member, possibly before Kubernetes does.
 	Trouble string
-	// Needs is the time since the signal, plus what a graceful shutdown may take.
+	// Needs is how much of its grace period the pod needs: the time since the stop signal, plus the longest graceful
+	// shutdown.
 	Needs time.Duration
 	// Leaving is true once the pod has begun to leave. It finishes leaving even if the set has grown again.
 	Leaving bool
@@ -75,11 +77,13 @@ const (
 // Pods that remain members stop one at a time, in the order of their deletion, and only while all others are ready.
 // Pods that leave go first, and all at once, because a handover is safe at any time.
 //
-// An unready pod may still have a vote that the others need, so it also waits for them to be ready. But since they all
-// wait for it, it stops before the pods that were deleted earlier.
+// An unready pod may still have a vote that the others need, so it too waits until the others are ready. But the others
+// all wait for the unready pod, so it does not also wait for pods that were deleted earlier.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
-	stay := max(f.Replicas, f.Voters) // fewer pods than voters could not take over
+	// Pods with an ordinal below stay remain members. At least f.Voters pods must remain, or some votes could not be
+	// handed over.
+	stay := max(f.Replicas, f.Voters)
 	switch {
 	case f.Replicas == 0:
 		return Stop, "the StatefulSet is scaled to zero"
@@ -113,15 +117,15 @@ func Decide(f *Facts) (_ Action, why string) {
 		return Wait, "a pod is gone without a handover, and has not been replaced yet"
 	case !self.Ready && f.Steady < patience:
 		return Wait, "this pod is not ready, and another one may have begun to stop"
-	case self.Ready && f.Trouble != "": // an unready pod probably causes the trouble itself
+	case self.Ready && f.Trouble != "": // if this pod is unready, it probably causes the trouble itself
 		return Wait, f.Trouble
 	}
 	return Stop, "all other pods are ready"
 }
 
 // Permit is the right to bootstrap a group. It is kept in a ConfigMap that outlives pods, volumes and the Helm release.
-// It is claimed once, with a random ticket that one volume stores until the group exists. So a group is bootstrapped
-// only once, whatever is lost later.
+// A pod claims the permit once, with a random ticket, and stores that ticket on its volume until the group exists. So a
+// group is bootstrapped only once, even if pods or volumes are lost later.
 type Permit struct {
 	Ticket   string // the ticket that has claimed the permit; empty if it is unclaimed
 	Withheld bool   // no claim is allowed, because the chart has found volumes or a ticket
