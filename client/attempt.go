@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// smallBody is the size up to which a body takes no time worth mentioning. A response of that size is read within its
-// attempt, so that a member which dies in the middle of it causes a retry.
+// smallBody is the size up to which a body is transferred almost at once. Such a response body is read as part of the
+// attempt, so the request is retried if the member dies while sending the body.
 const smallBody = 64 << 10
 
 // attempt sends the request to one member.
@@ -44,7 +44,8 @@ func (c *call) attempt(member int) outcome {
 			err = context.Cause(ctx)
 		}
 		cancel(nil)
-		// A Base that reports nothing about its connections may have done anything.
+		// If the caller's Base transport has not reported any connection attempt, it is unknown whether the request was
+		// sent.
 		opaque := c.t.Base != nil && !dialed
 		return outcome{
 			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true,
@@ -70,7 +71,7 @@ func (c *call) attempt(member int) outcome {
 // outgoing returns the request of one attempt.
 func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Request {
 	r, target := c.request.WithContext(ctx), *c.request.URL
-	if r.Host == target.Host { // otherwise the caller has chosen it
+	if r.Host == target.Host { // otherwise the caller has set the Host header, so keep it
 		r.Host = ""
 	}
 	target.Scheme, target.Host = c.t.members.urls[member].Scheme, c.t.members.urls[member].Host
@@ -85,20 +86,20 @@ func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Requ
 		r.Body = &watchedBody{r.Body, w}
 	}
 	if c.write && c.keyed {
-		// After a broken connection, net/http repeats a request with a key by itself, and does not say that it is
-		// a retry. Only a body that it can't rewind keeps it from doing so.
+		// After a broken connection, net/http itself resends a request that has an idempotency key, without our retry
+		// header. The only way to prevent that is a body that net/http can't rewind.
 		if r.GetBody = nil; r.Body == nil {
 			r.Body = io.NopCloser(strings.NewReader(""))
-			r.TransferEncoding = []string{"chunked"} // or it would find out that the body is empty
+			r.TransferEncoding = []string{"chunked"} // otherwise net/http would detect that the body is empty
 		}
 	}
 	return r
 }
 
-// readHead reads the start of a response's body, if that is small or explains a failure. It reports whether there may
-// be more. If not, or after an error, it has closed the body.
+// readHead reads the start of a response's body, if the body is small or the status is a failure. It reports whether
+// the body may have more bytes. If there are no more, or after an error, readHead has closed the body.
 func readHead(response *http.Response) (head []byte, more bool, err error) {
-	if response.Body == nil { // http.Client tolerates that of a RoundTripper
+	if response.Body == nil { // http.Client allows a RoundTripper to return a nil Body
 		return nil, false, nil
 	}
 	small := response.ContentLength >= 0 && response.ContentLength < smallBody
@@ -136,7 +137,7 @@ func isTLSMistake(err error) bool {
 	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 
-// isTransient reports whether an error is one of the network, and not of the request.
+// isTransient reports whether err is a network error, as opposed to a mistake in the request.
 func isTransient(err error) bool {
 	return errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
@@ -147,12 +148,12 @@ type watchdog struct {
 
 	mu    sync.Mutex
 	timer *time.Timer
-	// dialed says that the attempt has asked for a connection, and connected that it has got one.
+	// dialed is true once the attempt has asked for a connection. connected is true once it has got a connection.
 	dialed, connected, stopped bool
 }
 
-// startWatchdog calls cancel after a silence. An attempt that is not repeatable is ended only while it has sent nothing,
-// because after that its member is its only chance.
+// startWatchdog calls cancel if the member is silent for timeout. An attempt that is not repeatable is canceled only
+// while it is still connecting, because once it has sent anything, it can't go to another member.
 func startWatchdog(timeout time.Duration, repeatable bool, cancel context.CancelCauseFunc) *watchdog {
 	w := &watchdog{timeout: timeout}
 	w.timer = time.AfterFunc(timeout, func() {
@@ -197,7 +198,8 @@ func (w *watchdog) stop() (dialed, connected bool) {
 	return w.dialed, w.connected
 }
 
-// watchedBody is a large body of a request. While the member takes it, the member is not silent.
+// watchedBody wraps a large request body. Each read resets the watchdog, because a member that accepts data is not
+// silent.
 type watchedBody struct {
 	io.ReadCloser
 	watchdog *watchdog

@@ -16,7 +16,7 @@ type requestBody struct {
 	get    func() (io.ReadCloser, error)
 	// stream is set for a body without GetBody.
 	stream *stream
-	// unsent says that no attempt has got current, so that it has yet to be closed.
+	// unsent is true while current has not been passed to any attempt, and so still has to be closed.
 	unsent bool
 }
 
@@ -35,7 +35,8 @@ func newRequestBody(r *http.Request) *requestBody {
 // replayable reports whether the body can be sent again after an attempt has read it.
 func (b *requestBody) replayable() bool { return b.stream == nil }
 
-// isAtMost reports whether the body is known to arrive soon, because it is replayable and has at most size bytes.
+// isAtMost reports whether the body is absent, or is replayable and has at most size bytes. Such a body can be sent
+// quickly.
 func (b *requestBody) isAtMost(size int64) bool {
 	return b.current == nil || b.replayable() && b.length > 0 && b.length <= size
 }
@@ -75,8 +76,8 @@ func (b *requestBody) release() {
 	}
 }
 
-// stream is a body that can be read only once. It is lent to one attempt after the other, until one begins to read.
-// An attempt may read and close its body in another goroutine, even after its RoundTrip has returned.
+// stream is a body that can be read only once. It is lent to one attempt after the other, until an attempt begins to
+// read it. An attempt may read and close its body in another goroutine, even after its RoundTrip has returned.
 type stream struct {
 	source io.ReadCloser
 
@@ -89,7 +90,7 @@ type stream struct {
 	returned bool
 }
 
-// loan is the body that one attempt gets of a [stream].
+// loan is the handle through which one attempt reads a [stream].
 type loan struct{ stream *stream }
 
 var errBodyTaken = errors.New("client: the request's body was closed, or has gone to another attempt")

@@ -18,7 +18,8 @@ const (
 	retryHeader   = "Idempotency-Retry"
 )
 
-// maxExpiringBody is the largest body whose key gets an expiry. A larger one might still be on its way when that passes.
+// maxExpiringBody is the largest body whose key gets an expiry. A larger body might still be uploading when the key
+// expires.
 const maxExpiringBody = 1 << 20
 
 // call is one request to the service, with all its attempts.
@@ -38,7 +39,8 @@ type call struct {
 	attempts  int
 	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
 	maybeApplied bool
-	// initialDoubt is about what has happened before the first attempt. It makes no attempt a retry.
+	// initialDoubt says why the request may have had an effect before its first attempt. Unlike maybeApplied, it does
+	// not mark attempts as retries.
 	initialDoubt doubt
 }
 
@@ -74,14 +76,15 @@ func (c *call) setKey() {
 	c.keyed = true
 	c.header.Set(keyHeader, secure.Text())
 	if now, known := c.t.clock.now(); known && c.body.isAtMost(maxExpiringBody) {
-		// The two seconds make up for the fractions that the member's date and this one leave out.
+		// Add two seconds, because both the member's Date header and this header are truncated to whole seconds.
 		expires := now.Add(max(c.t.retryFor(), 0)).Add(c.t.attemptTimeout() + 2*time.Second)
 		c.header.Set(expiresHeader, expires.UTC().Format(http.TimeFormat))
 	}
 }
 
-// withKeyOfRedirect returns r, or for a write that follows a redirect, a copy with the key of the redirected request.
-// An http.Client makes that write from the caller's original, and with a new key it could be applied a second time.
+// withKeyOfRedirect returns r, unless r is a write that follows a redirect. Then it returns a copy of r with the
+// idempotency key of the redirected request. An http.Client builds r from the caller's original request, which lacks
+// that key, and with a new key the write could be applied twice.
 func withKeyOfRedirect(r *http.Request) *http.Request {
 	if r.Response == nil || r.Response.Request == nil || !isWrite(r) {
 		return r
@@ -96,7 +99,7 @@ func withKeyOfRedirect(r *http.Request) *http.Request {
 	return r
 }
 
-// run makes attempts until there is an answer, or until no other attempt is safe or in time.
+// run makes attempts until it has an answer, another attempt would be unsafe, or the time for attempts is over.
 func (c *call) run() (*http.Response, error) {
 	defer c.body.release()
 	ctx, members := c.request.Context(), c.t.members
@@ -112,7 +115,7 @@ func (c *call) run() (*http.Response, error) {
 			members.noteAnswer(member)
 			return c.finish(o)
 		}
-		if !errors.Is(ctx.Err(), context.Canceled) { // a deadline that has passed does speak against the member
+		if !errors.Is(ctx.Err(), context.Canceled) { // a timeout counts as the member's failure; a cancellation does not
 			members.noteFailure(member, time.Since(begun))
 		}
 		c.maybeApplied = c.maybeApplied || c.write && !o.unapplied
@@ -139,14 +142,14 @@ func (c *call) run() (*http.Response, error) {
 	}
 }
 
-// followsKey is the key of a context value: the URL of the member whose stream has just failed.
+// followsKey is a context key. Its value is the URL of the member whose stream has just failed.
 type followsKey struct{}
 
 // firstMember returns the member for the first attempt.
 func (c *call) firstMember() int {
 	members := c.t.members
 	if named := members.find(c.request.URL); named >= 0 && c.request.Response != nil {
-		return named // a redirect has chosen it
+		return named // a redirect has named this member
 	}
 	from := members.first()
 	if failed, ok := c.request.Context().Value(followsKey{}).(*url.URL); ok && members.find(failed) >= 0 {
@@ -178,7 +181,9 @@ func (c *call) finish(o outcome) (*http.Response, error) {
 
 func (c *call) fail(cause error) *failure {
 	if c.doubt() != noDoubt && errors.Is(cause, ErrNotApplied) {
-		cause = errors.New(cause.Error()) // the error of another request, for instance as the cause of the context's end
+		// This ErrNotApplied belongs to another request, for example as the cause of the context's end. Keep only its
+		// text.
+		cause = errors.New(cause.Error())
 	}
 	return &failure{cause: cause, attempts: c.attempts, doubt: c.doubt()}
 }
@@ -192,7 +197,7 @@ func backoff(rounds int) time.Duration {
 	return pause/2 + rand.N(pause/2)
 }
 
-// sleep reports whether the time has passed before the context has ended.
+// sleep waits for d, or until ctx ends. It returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d > 0 {
 		select {

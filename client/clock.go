@@ -9,17 +9,19 @@ import (
 
 // groupClock estimates the time of the service's log, by which keys expire.
 //
-// No guarantee depends on the estimate. If it is too late, keys are kept longer than they need to be. If it is too early,
-// the service refuses the write, and says what its time is.
+// No guarantee depends on the estimate. If the estimate is ahead, keys are kept longer than necessary. If it is behind,
+// the service refuses the write, and reports the log's time.
 type groupClock struct {
 	mu sync.Mutex
 	// offsets has how far each member's clock is ahead of this machine's, by the Date of its last answer to a write.
 	offsets map[int]time.Duration
-	// refused is the group's time in its last refusal of an expired key, which has arrived at refusedAt.
+	// refused is the time that the group reported when it last refused an expired key. refusedAt is when that refusal
+	// arrived.
 	refused, refusedAt time.Time
 }
 
-// observe notes the times in a member's answer to a write. The answer to a read might come from a cache.
+// observe notes the times in a member's answer to a write. Answers to reads are not used, because they might come from
+// a cache.
 func (c *groupClock) observe(member int, response *http.Response) {
 	date, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
@@ -47,7 +49,8 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	if len(c.offsets) == 0 {
 		return time.Time{}, false
 	}
-	// The log follows the clocks of a majority, so take the median. This machine has a vote, and a tie goes to the later time.
+	// The log's time follows the clocks of a majority, so take the median offset. This machine's clock counts too, with
+	// the offset 0. A tie between two middle values goes to the later time.
 	offsets := make([]time.Duration, 1, 8)
 	for _, offset := range c.offsets {
 		offsets = append(offsets, offset)
@@ -55,7 +58,8 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	slices.Sort(offsets)
 	estimate = now.Round(0).Add(offsets[len(offsets)/2])
 	if !c.refused.IsZero() {
-		// After clocks were set back, the log's time is ahead of them all. It runs a tenth slower until they have caught up.
+		// After the members' clocks were set back, the log's time is ahead of all of them. It then advances at 90% of
+		// real time until the clocks have caught up.
 		if ahead := c.refused.Add(now.Sub(c.refusedAt) / 10 * 9); ahead.After(estimate) {
 			estimate = ahead
 		}

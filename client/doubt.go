@@ -18,7 +18,7 @@ const (
 // initialDoubt returns the doubt that a request has before its first attempt.
 func initialDoubt(r *http.Request) doubt {
 	for hop := r; hop.Response != nil; {
-		// A Base that has left out the request may have sent a write.
+		// If the Base transport has not set Response.Request, assume that the redirected request was a write.
 		if hop = hop.Response.Request; hop == nil || isWrite(hop) {
 			return doubtRedirect
 		}
@@ -43,8 +43,8 @@ func (c *call) doubt() doubt {
 	return c.initialDoubt
 }
 
-// misleads reports whether the caller would take a response for the fate of its write, although the response knows only
-// of its own attempt.
+// misleads reports whether returning the response would mislead the caller. The response describes only the last
+// attempt, but the caller would take it as the outcome of the whole write.
 func (c *call) misleads(o outcome) bool {
 	switch {
 	case c.doubt() == noDoubt || o.response.StatusCode < http.StatusBadRequest:
@@ -59,12 +59,13 @@ func (c *call) misleads(o outcome) bool {
 	return o.afterDoubt && !o.isStoredResult()
 }
 
-// isStoredResult reports whether a failure is the error of the program's command, which the key stores for all attempts.
+// isStoredResult reports whether a failure is an error that the program's command has returned. The group stores such
+// an error under the idempotency key, so all attempts get the same error.
 func (o *outcome) isStoredResult() bool {
 	switch o.response.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests,
 		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return false // gateways and middleware send these in the same form, without asking the group
+		return false // gateways and middleware send these statuses with a similar body, without asking the group
 	}
 	return o.refusal.Error != ""
 }

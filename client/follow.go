@@ -100,7 +100,7 @@ type follower struct {
 	member *url.URL
 }
 
-// handler gets the id and the data of an event. Its error ends the following.
+// handler is called with the id and the data of each event. If it returns an error, [Follow] ends.
 type handler func(id string, data []byte) error
 
 // interruption is a failure after which another stream may succeed.
@@ -144,7 +144,7 @@ func (f *follower) readStream(ctx context.Context, handle handler) error {
 	body := &timedReader{response.Body, timer}
 
 	if response.StatusCode != http.StatusOK {
-		head, _ := io.ReadAll(io.LimitReader(body, smallBody)) // the status decides
+		head, _ := io.ReadAll(io.LimitReader(body, smallBody)) // ignore a read error: the status is enough to judge the response
 		switch o := judge(response, head); {
 		case o.retryable:
 			return interruption{errors.New(o.describe()), o.retryAfter}
@@ -161,7 +161,9 @@ func (f *follower) readStream(ctx context.Context, handle handler) error {
 }
 
 func (f *follower) open(ctx context.Context) (*http.Response, error) {
-	if f.member != nil { // a member that is cut off would open another stream at once, and send nothing
+	// Avoid the member of the last stream. If it is cut off from its group, it would accept a new stream and then send
+	// nothing.
+	if f.member != nil {
 		ctx = context.WithValue(ctx, followsKey{}, f.member)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url, nil)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// leastPenalty is for how long requests avoid a member that has failed at once.
+// leastPenalty is the shortest time for which requests avoid a member after it has failed.
 const leastPenalty = time.Second
 
 // members is what all requests of a [Transport] know about the members. It decides where each attempt goes.
@@ -27,7 +27,8 @@ type members struct {
 
 // health is the zero value unless the last attempt on a member has failed.
 type health struct {
-	// penalty is as long as that attempt has taken, so a member that hangs is avoided longer than one that refuses.
+	// penalty is how long requests avoid the member. It is based on the duration of the failed attempt, so a member
+	// that hangs is avoided longer than a member that refuses connections.
 	penalty time.Duration
 	// probeAt is when one request may find out whether the member has recovered.
 	probeAt time.Time
@@ -42,7 +43,7 @@ func newMembers(urls []string) (*members, error) {
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
 			strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
-			// The text is left out, because it may contain a password.
+			// Don't put the URL into the error, because it may contain a password.
 			return nil, fmt.Errorf("URL number %d of New must have only a scheme, a host and a port, as https://n1:8080 has", i+1)
 		}
 		if m.find(u) < 0 {
@@ -75,8 +76,8 @@ func (m *members) first() int {
 	return m.turn
 }
 
-// choose returns the member for an attempt. It prefers them in their order, beginning with from. The request must not
-// go to a member before that member's time in notBefore, so the caller may have to wait.
+// choose returns the member for an attempt. It considers the members in order, starting at the index from. The request
+// must not go to a member before that member's time in notBefore, so the caller may have to wait.
 func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,7 +88,7 @@ func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 		wait := max(notBefore[i].Sub(now), 0)
 		if wait == 0 && !h.probeAt.After(now) {
 			if h.penalty > 0 {
-				h.probeAt = now.Add(h.penalty) // other requests stay away while this one finds out
+				h.probeAt = now.Add(h.penalty) // keep other requests away while this request probes the member
 			}
 			return i
 		}

@@ -15,7 +15,7 @@ type outcome struct {
 	refusal  refusal
 	err      error
 
-	// retryable says that another attempt may fare better. Whether it would be safe is another matter.
+	// retryable is true if another attempt may succeed. It does not say whether a retry is safe.
 	retryable bool
 	// unapplied says that this attempt has certainly changed nothing.
 	unapplied bool
@@ -33,7 +33,8 @@ type refusal struct {
 	Next    string `json:"next"`
 }
 
-// attemptUnapplied is in the advice to a write with a key, whose "changed" is "maybe" only because of earlier attempts.
+// attemptUnapplied is a phrase in the "next" field of a failure. The service sends it for a write with a key if
+// "changed" is "maybe" only because of earlier attempts.
 const attemptUnapplied = "this attempt has changed nothing"
 
 // judge returns the outcome of an attempt that has got a response, whose body begins with head.
@@ -46,13 +47,13 @@ func judge(response *http.Response, head []byte) outcome {
 		o.refusal = refusal{}
 	}
 	if o.refusal.Error != "" && o.refusal.Changed == "" {
-		return o // the error is the program's own, and the key has stored it for every retry
+		return o // the program's own error is stored under the key, so a retry would get it too
 	}
 	o.retryAfter = parseRetryAfter(response.Header)
 	switch response.StatusCode {
 	case http.StatusServiceUnavailable:
-		// A proxy also sends 503 for a member that has died after it has applied the write, so only the service's own
-		// word counts.
+		// A proxy also sends 503 if a member has died after applying the write. So the attempt counts as unapplied only
+		// if the service's own response body says so.
 		o.retryable, o.unapplied = true, o.refusal.Changed == "no" || strings.Contains(o.refusal.Next, attemptUnapplied)
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		o.retryable = true

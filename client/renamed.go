@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// renameChecker finds fields that the service sends under another name, for which package json would leave a zero that
-// looks right. It caches the fields of each struct type.
+// renameChecker detects fields that the service sends under another name. Package json would leave such a field zero,
+// without an error. The map caches the fields of each struct type.
 type renameChecker map[reflect.Type][]jsonField
 
 // jsonField is a field of a struct, as package json sees it.
@@ -34,7 +34,8 @@ func (c renameChecker) checkEvent(t reflect.Type, data []byte) error {
 	return c.check(t, event.Value)
 }
 
-// check returns an error if an object in value has a field that its struct lacks, and lacks one that is not optional.
+// check returns an error if an object in value has a field that its struct lacks, and also lacks a required field of
+// that struct.
 func (c renameChecker) check(t reflect.Type, value any) error {
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return nil
@@ -108,7 +109,8 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 			switch {
 			case tag == "-" || !f.IsExported() && !embedsStruct:
 			case embedsStruct && options[0] == "":
-				if !seen[inner] { // the fields behind a nil pointer are left out
+				// The fields of an embedded pointer are optional, because they are omitted while the pointer is nil.
+				if !seen[inner] {
 					seen[inner] = true
 					queue = append(queue, jsonField{typ: inner, optional: outer.optional || inner != f.Type})
 				}

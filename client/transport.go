@@ -13,8 +13,8 @@ import (
 
 const (
 	defaultRetryFor = time.Minute
-	// defaultAttemptTimeout is a little longer than the service's default --request-timeout, within which a member
-	// that runs always answers.
+	// defaultAttemptTimeout is a little longer than the service's default --request-timeout, because a running member
+	// always answers within that time.
 	defaultAttemptTimeout = 12 * time.Second
 )
 
@@ -163,7 +163,7 @@ func (f *failure) Unwrap() error { return f.cause }
 // Is is for [errors.Is].
 func (f *failure) Is(target error) bool { return target == ErrNotApplied && f.doubt == noDoubt }
 
-// Timeout is for [url.Error.Timeout], which looks no deeper.
+// Timeout is for [url.Error.Timeout], which does not unwrap errors.
 func (f *failure) Timeout() bool {
 	cause, ok := errors.AsType[net.Error](f.cause)
 	return ok && cause.Timeout()
