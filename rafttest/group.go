@@ -139,8 +139,8 @@ func inBubble(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // synctest.Wait panics outside a bubble
 	synctest.Wait()
 	yes = true
-	// Deadline panics if t belongs to a bubble, and yes stays true. The outer t must be rejected, because its cleanup
-	// would stop the members only after the bubble has ended.
+	// t.Deadline panics if t belongs to a bubble, and then the result stays true. Reject a t from outside the bubble,
+	// because its cleanup would stop the members only after the bubble has ended.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		_, outside := t.Deadline()
 		yes = !outside
@@ -289,8 +289,8 @@ func (g *Group) stop() {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 	if left := leftBehind(); left != "" {
-		// This is not an error, because a cleanup that was registered before New may still stop the goroutines. If
-		// none does, the test fails and prints this line.
+		// Only log, because a cleanup that was registered before New may still stop the goroutines. If no cleanup does,
+		// the test fails, and go test prints this line.
 		g.t.Log("rafttest: all members have stopped, but other goroutines are still there. If this " +
 			"test ends with \"deadlock: main bubble goroutine has exited\", it is because of them. Stop " +
 			"those of a state machine in its method Close, and others before the test returns:" + left)

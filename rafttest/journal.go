@@ -33,7 +33,8 @@ type event struct {
 	by raft.PeerID
 	// result is the result of the command on that member, as formatted by resultText.
 	result string
-	// restored is true if a snapshot that ends with this entry was restored. The checker then tries that point too.
+	// restored is true if a snapshot that ends with this entry was restored. The checker then also tests a snapshot and
+	// a restore at this entry.
 	restored bool
 	// inSession is true if the command was applied in a client session.
 	inSession bool

@@ -10,7 +10,8 @@ import (
 // year would take hours. So the check is prepared during the test, and runs after all members have stopped.
 type delayedReplay struct {
 	*checker
-	// soon and late are empty state machines, which apply the log before and after the jump in time.
+	// soon and late are empty state machines. soon applies the log first, and late applies it after decades of virtual
+	// time.
 	soon, late *replayRun
 }
 
@@ -46,8 +47,8 @@ func (l *delayedReplay) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// A difference before the time has jumped means that the test has closed or changed something that the machines
-	// use.
+	// Skip the check if the results differ even before the decades have passed. The test has then closed or changed
+	// something that the state machines use.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}

@@ -13,8 +13,9 @@ import (
 )
 
 // A typed.Map hands out copies and stores copies. This file finds the commands that change such a copy as if it were
-// the entry. It keeps a shallow copy of each value that passes between a command and a Map, and looks after the command
-// whether that has changed. So it sees the changes that go through a pointer, slice or map, and no others.
+// the entry. The check keeps a shallow copy of each value that a command reads from a Map or stores in it. After the
+// command, it tests whether the shallow copy has changed. So it sees the changes that go through a pointer, slice or
+// map, and no others.
 
 // findLostChanges adds a note for each command that changes a value of a Map without storing it afterwards.
 func (c *checker) findLostChanges() {
@@ -22,7 +23,9 @@ func (c *checker) findLostChanges() {
 	machine := t.machine.(typedMachine)
 	for i, e := range c.log {
 		seen := &mapAccesses{machine: machine, entries: map[entryID]*mapEntry{}, users: map[unsafe.Pointer][]*heldValue{}}
-		machine.TypedWatchMaps(seen.record) // set for each command, because the last one may have assigned a zero Map
+		// Install the watcher before each command, because the previous command may have replaced a Map by the zero
+		// value.
+		machine.TypedWatchMaps(seen.record)
 		c.apply(t, i, i+1, 1)
 		machine.TypedWatchMaps(func(string, any, any, bool) {})
 		if e.Kind != raft.EntryCommand || machine.TypedRefused(t.values[i]) {
@@ -73,7 +76,8 @@ type mapEntry struct {
 // heldValue is a value that a command has read from a Map, or stored in it, and may still change.
 type heldValue struct {
 	entry *mapEntry
-	// shallow shares its pointers, slices and maps with the command's value, and original shares nothing.
+	// shallow and original are copies of the value. shallow shares its pointers, slices and maps with the command's
+	// value, and so sees later changes. original is a deep copy.
 	shallow, original any
 	// settled says that a later write has stored the value, or has replaced its entry.
 	settled bool
@@ -132,8 +136,8 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// A changed copy may be meant only as the result. But a command that forgets Set often returns the changed value
-	// too, so returning the value is not enough to suppress the note.
+	// A command may change a copy only in order to return it. But a command that forgets Set often returns the changed
+	// value too, so returning the value is not enough to suppress the note.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""

@@ -13,8 +13,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// firstMistake runs the checks in order, and returns the first mistake, or "". The order matters: if two replays
-// differ, a check may assume that the causes which the earlier checks look for are ruled out.
+// firstMistake runs the checks in order, and returns the first mistake, or "". The order matters: when a check finds a
+// difference between two replays, it assumes that the earlier checks have ruled out their causes.
 func (c *checker) firstMistake() string {
 	if c.backup {
 		return c.sameMembers()
@@ -97,7 +97,7 @@ func (c *checker) savesDifferently(first *replayRun) string {
 }
 
 func (c *checker) dependsOnChance(first *replayRun) string {
-	for range 3 { // all at the same moment of virtual time
+	for range 3 { // no virtual time passes between these replays
 		if d := c.differ(first, c.replay(1), 0); d != "" {
 			return "the same log gives different results: " + d + "\nApply must depend only on the state " +
 				"and the entry: not on the order of a map (sort the keys), and not on random numbers (put " +
@@ -190,7 +190,8 @@ func (c *checker) losesState(first *replayRun) string {
 	return c.restoresBadly(first, false, c.lossAdvice)
 }
 
-// lossAdvice returns the advice for the user if the snapshot after the first cut events lacks a part of the state.
+// lossAdvice returns the advice for the user when a snapshot lacks a part of the state. cut is the number of events
+// that the snapshot covers.
 func (c *checker) lossAdvice(cut int) string {
 	t := c.begin()
 	typed, ok := t.machine.(typedMachine)
@@ -237,8 +238,9 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 	return ""
 }
 
-// differsBeforeRepeats compares a restored typed state with a replayed one before the repeated commands at the end of
-// the log can hide a difference. It skips other state machines, which may still contain expired data at this point.
+// differsBeforeRepeats compares a restored typed state with a replayed state. It runs before the repeated commands at
+// the end of the log, which could hide a difference. It skips other state machines, which may still contain expired
+// data at this point.
 func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
@@ -269,8 +271,8 @@ func (c *checker) contradictsModel(first *replayRun) string {
 	return ""
 }
 
-// pointerType returns the type of a result that is a pointer, for messages, in which a pointer would otherwise look
-// the same as the value that it points to. It returns "" for other results and for errors.
+// pointerType returns the type of a result that is a pointer, and "" for other results and for errors. Messages show
+// that type, because a pointer would otherwise look the same as the value that it points to.
 func pointerType(result any) string {
 	if _, isError := result.(error); isError || reflect.ValueOf(result).Kind() != reflect.Pointer {
 		return ""
@@ -278,8 +280,8 @@ func pointerType(result any) string {
 	return fmt.Sprintf(" (%T)", result)
 }
 
-// dependsOnPast compares the first replay, which applied the log in one instant, with the results and states of the
-// members, for which time passed between the entries.
+// dependsOnPast compares the first replay with the results and states of the members. The replay applied the whole log
+// in one instant, whereas time passed between the entries on the members.
 func (c *checker) dependsOnPast(first *replayRun) string {
 	if len(c.members) == 0 {
 		return "" // there are no members' states to compare, as while the log is being shrunk

@@ -62,7 +62,7 @@ func (c *checker) commandsSlip(first *replayRun) string {
 
 func (c *checker) findSlips(first *replayRun) {
 	if !c.strict {
-		// The search encodes values that the program never stores. If that panics, the test must pass all the same.
+		// These checks encode values that the program never stores. A panic in that encoding must not fail the test.
 		defer func() { _ = recover() }()
 	}
 	c.findLostChanges()

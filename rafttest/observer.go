@@ -19,8 +19,8 @@ type observer struct {
 	journal *journal
 	panics  *refusedPanics
 	log     logmanager.Store
-	// semaphore is full while a method of machine runs. It is not a mutex, because virtual time stands still while a
-	// goroutine waits for a mutex.
+	// semaphore is taken while a method of the user's state machine runs. It is not a mutex, because virtual time
+	// stands still while a goroutine waits for a mutex.
 	semaphore chan struct{}
 	// call is the method call of machine that is in progress, or nil.
 	call atomic.Pointer[call]

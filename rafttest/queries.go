@@ -98,7 +98,7 @@ func (c *checker) writingQuery(events int) string {
 // losesAnswers runs the test's queries after a restore, and again after the rest of the log. That detects lost state
 // that affects only queries, and no command.
 func (c *checker) losesAnswers(first *replayRun) string {
-	if len(c.queries) == 0 || c.state != nil { // with WithState, the test has said what matters
+	if len(c.queries) == 0 || c.state != nil { // with WithState, the test itself defines what must be equal
 		return ""
 	}
 	replayed, done := c.begin(), 0
@@ -125,7 +125,8 @@ func (c *checker) losesAnswers(first *replayRun) string {
 // whose answer varies on a single machine, for example with the iteration order of a map.
 func (c *checker) answersDiffer(replayed, restored *replayRun) string {
 	steady := func(t *replayRun, q query, answer string) bool {
-		for range 200 { // a map of two keys keeps its order seven times in eight
+		// Ask many times, because a Go map with two keys iterates in the same order seven times out of eight.
+		for range 200 {
 			if c.ask(t, q) != answer {
 				return false
 			}

@@ -13,7 +13,8 @@ const maxComparedBytes = 32 << 20
 
 // findChangesBeforeErrors adds a note for each command that changes the stored state and then returns an error.
 func (c *checker) findChangesBeforeErrors(first *replayRun) {
-	var t, before *replayRun // before only catches up when a changed field must be named
+	// The replay before lags behind t. It is advanced only when a note has to name the changed field.
+	var t, before *replayRun
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {
 		if !first.machine.(typedMachine).TypedRefused(value) {

@@ -47,7 +47,8 @@ func checkSchema(now schema, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
 	}
-	if now["snapshots"] == "own" { // the state saves itself, so only fields of earlier snapshots matter
+	// The state saves itself, so ignore its new fields. Only the fields that earlier snapshots contain matter.
+	if now["snapshots"] == "own" {
 		maps.DeleteFunc(now, func(path, _ string) bool {
 			return roleOf(path) == inState && was[path] == ""
 		})

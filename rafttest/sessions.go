@@ -50,7 +50,8 @@ func (c *checker) losesResults(first *replayRun) string {
 }
 
 // onlyText reports whether err contains no sentinel or custom type that errors.Is or errors.As could find. The
-// parameter again is the error that another state machine returned for the same command: a sentinel is in both errors.
+// parameter again is the error that another state machine returned for the same command. A sentinel is recognized by
+// being part of both errors.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
 		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {

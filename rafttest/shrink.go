@@ -10,8 +10,8 @@ import (
 
 // shrink looks for a short log that shows the same mistake (delta debugging). It removes halves of the log, then
 // smaller and smaller parts, until nothing more can be removed or late returns true. It returns the message for the
-// shortest log. It returns mistake unchanged for a hang, and if the whole log does not show the mistake again without
-// the members' states.
+// shortest log. It returns mistake unchanged if the mistake is a hang, or if replaying the whole log without the
+// members' states does not reproduce it.
 func (c *checker) shrink(mistake string, late func() bool) string {
 	log := c.log
 	try := func(part []event) bool {

@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// simulated is the state machine of a simulated member. It forwards all calls to the user's state machine, and tracks
-// in at which events that machine has applied.
+// simulated is the state machine of a simulated member. It forwards all calls to the user's state machine, and its
+// field at records which events that machine has applied.
 type simulated struct {
 	*simulation
 	id      raft.PeerID

@@ -91,7 +91,7 @@ func (r *simulation) check() mistake {
 	c.close()
 	done := make(chan string, 1)
 	go func() {
-		defer close(done) // the state machine may end the goroutine
+		defer close(done) // the state machine may call runtime.Goexit
 		done <- r.run()
 	}()
 	for {
@@ -160,7 +160,8 @@ func (r *simulation) checker() *checker {
 		}
 	}
 	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
-		newest = r.mismatched // a restored backup has put the mismatch on another branch
+		// A backup was restored after the mismatch, so the newest state's history does not include the mismatch.
+		newest = r.mismatched
 	}
 	var log []event
 	for m := newest; m.before != nil; m = m.before {

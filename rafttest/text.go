@@ -199,7 +199,7 @@ func (w *textWriter) orderedEntries(path string, v reflect.Value) {
 func pointerTo(v reflect.Value) reflect.Value {
 	p := reflect.New(v.Type())
 	switch {
-	case v.CanAddr(): // also if its field is not exported
+	case v.CanAddr(): // NewAt also works for an unexported field
 		p = reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
 	case v.CanInterface():
 		p.Elem().Set(v)

@@ -40,7 +40,7 @@ type checker struct {
 	canSetZone bool
 	// reference is the first replay, with which the other replays are compared.
 	reference *replayRun
-	// found is the position in firstMistake of the check that found a mistake, or panics or hangs.
+	// found is the index of the check in firstMistake that found a mistake, or one of the constants panics and hangs.
 	found int
 
 	// machines are all state machines that the checker has created and must close.

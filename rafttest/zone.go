@@ -29,7 +29,9 @@ func (c *checker) dependsOnZone(first *replayRun) string {
 	time.Local = farZone
 	far := c.replay(1)
 	if far.state != first.state && fieldDifference(first.machine, far.machine) == "" {
-		far.state = first.state // a snapshot may write the same instant with another offset
+		// No field differs, so the snapshots may only write the same instants with other zone offsets. Treat them as
+		// equal.
+		far.state = first.state
 	}
 	if d := c.differ(first, far, 0); d != "" {
 		return "the same log gives different results in another time zone: " + d + "\nThe state must " +
