@@ -37,7 +37,7 @@ type Inside[N, A, R any] interface {
 	Read(opts []R) (Read, error)
 	// Leader returns the leader that a replica knows, or zero.
 	Leader(replica N) raft.Peer
-	// Settled reports whether a replica is a voter whose state may be read without its leader.
+	// Settled reports whether a replica is a voter whose state may be read without asking its leader.
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)

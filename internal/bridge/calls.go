@@ -24,11 +24,14 @@ type CallCounters struct {
 	Calls, Refusals, Panics atomic.Uint64
 	Nanoseconds             atomic.Int64
 
-	_ [32]byte // fills a cache line, because different goroutines count commands and queries
+	// The padding fills a cache line. That avoids false sharing, because different goroutines count commands and
+	// queries.
+	_ [32]byte
 }
 
 // Calls holds the counters of a standalone member, or of all members of a Host. Members with the same methods share
-// their counters, so a group adds no memory, and a group that leaves takes no counts with it. The zero value is empty.
+// their counters, so adding a group costs no memory, and removing a group does not lower the counts. The zero value is
+// empty.
 type Calls struct {
 	mu     sync.Mutex
 	tables map[string]callTable // by the text of their methods
@@ -53,8 +56,8 @@ func (c *Calls) CountersOf(methods []Method) []CallCounters {
 	return c.tables[key].counters
 }
 
-// Each calls visit for all counters. A method recurs if several applications have it. Its name is made valid UTF-8,
-// as a label must be.
+// Each calls visit for all counters. A method is visited more than once if several applications have it. Its name is
+// converted to valid UTF-8, which a metric label requires.
 func (c *Calls) Each(visit func(Method, *CallCounters)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -32,8 +32,8 @@ func Drained(h DrainsHolder, id raft.PeerID) bool {
 // SetNeedsLeader sets the function that [NeedsLeader] calls.
 func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
 
-// NeedsLeader reports whether the process can't work until it reaches the leader, and whether the pilot's group is a
-// cluster's directory group at all.
+// NeedsLeader reports in needs whether the process can't work until it reaches the leader. directory is true if the
+// pilot's group is the directory group of a cluster.
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil

@@ -26,8 +26,8 @@ type Holdable interface {
 
 // RestoreNoter is a state machine that wants to know raft.SnapshotMeta.Restored.
 type RestoreNoter interface {
-	// NotesRestore reports whether a restore in a group with this configuration is recorded. The answer must depend on
-	// nothing else, because it is asked again whenever the restore is replayed.
+	// NotesRestore reports whether a restore in a group with this configuration is recorded. The result must depend
+	// only on c, because the method is called again whenever the restore is replayed.
 	NotesRestore(c raft.Configuration) bool
 }
 

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// CheckCommand returns why a program with a schema could not apply a command in a group of that
-// version. Of the user's code it runs only a codec.
+// CheckCommand returns an error if a program with the given schema could not apply cmd in a group of the given version.
+// The only user code that it may run is a codec.
 type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
 // gated is a state machine of package typed.

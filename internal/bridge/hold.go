@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// VersionHold lets the state machine that embeds it keep its group's version from rising. Unlike a
-// lower Options.Version, that does not stop the member in a group whose version has risen already.
+// VersionHold lets the state machine that embeds it keep its group's version from rising. Unlike a lower
+// Options.Version, a hold does not stop the member if the group's version has already risen.
 type VersionHold struct{ held atomic.Bool }
 
 // HoldVersion keeps the version where it is, for as long as the member runs.

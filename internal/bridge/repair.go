@@ -2,8 +2,8 @@ package bridge
 
 import "github.com/jraft-go/jraft/raft"
 
-// Repair holds the settings with which a cluster repairs itself through package placement. Such a run does not roll
-// back a new replica that is still copying data, however slowly, but leaves it to the next plan.
+// Repair holds the settings with which a cluster repairs itself through package placement. A repair does not remove a
+// new replica that is still copying data, however slowly. It leaves that replica to the next plan.
 type Repair struct {
 	// Proceed is called before each action of a step. An error cancels the step.
 	Proceed func(raft.GroupID) error
