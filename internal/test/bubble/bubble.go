@@ -1,9 +1,9 @@
 // Package bubble runs tests in virtual time without crashing the race detector.
 //
-// In Go 1.26 all timers of a [synctest] bubble fire in one context of the race detector. When two
-// threads find their timers due at once, they corrupt it, and the test program ends with SIGSEGV or
-// "ThreadSanitizer: CHECK failed". On one processor that can't happen. The detector finds races
-// there as well, because it looks for missing synchronization, not for accesses that coincide.
+// In Go 1.26 all timers of a [synctest] bubble fire in one context of the race detector. When two threads find their
+// timers due at once, they corrupt that context, and the test program ends with SIGSEGV or "ThreadSanitizer: CHECK
+// failed". On one processor that can't happen. The detector finds races there as well, because it looks for missing
+// synchronization, not for accesses that coincide.
 package bubble
 
 import (

@@ -1,6 +1,6 @@
 // Package slow keeps tests that take more than a quarter of a second out of "go test ./...".
 //
-// They belong to the long tests, but are short enough for the race detector, and keep their names.
+// Such tests run with the long tests. They are still short enough for the race detector, and need no special name.
 package slow
 
 import (
