@@ -142,7 +142,7 @@ func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	return err
 }
 
-// Release ends the transaction. Until then the database keeps all pages that it can see.
+// Release ends the read transaction. Until then, the database can't reuse any page that the transaction can see.
 func (s saver) Release() { _ = s.tx.Rollback() }
 
 // Restore writes a second database, and replaces the old one with a single rename. So after a crash there is either

@@ -33,7 +33,7 @@ func withLock(ctx context.Context, c *http.Client, key string, work func(ctx con
 	path := (&url.URL{Path: "/keys/" + key}).EscapedPath()
 	var lock Item
 	for {
-		// The cursor is from before the attempt, so the watch can't miss the release.
+		// Get a cursor before trying to take the lock, so that a watch from that cursor can't miss the lock's release.
 		var before Listing
 		err := call(leased, c, "GET", "/keys?prefix="+url.QueryEscape(key), "", &before)
 		if err == nil {
@@ -101,7 +101,7 @@ func call[T any](ctx context.Context, c *http.Client, method, path, body string,
 	if response.StatusCode == http.StatusOK {
 		return json.NewDecoder(response.Body).Decode(result)
 	}
-	text, _ := io.ReadAll(response.Body) // the status is enough to go on
+	text, _ := io.ReadAll(response.Body) // ignore a read error: the status already shows the failure
 	for _, known := range []error{errRevision, errNoKey, errNoLease} {
 		if strings.Contains(string(text), known.Error()) {
 			return known

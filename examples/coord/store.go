@@ -112,10 +112,10 @@ func (s *Store) change(e raft.Entry, key string, item Item) Item {
 	return item
 }
 
-// nextRevision returns a revision above the last, and not below the entry's time in microseconds. A counter or the log's
-// index would begin again in a group that is imported from a backup, or deleted and created again. The time does not,
-// unless the new group's clocks are behind the time of the old group's last change. Revisions stay below 2^53, and so are
-// exact in JavaScript, until the year 2255.
+// nextRevision returns a revision above the last, and not below the entry's time in microseconds. A counter or the
+// log's index would go backward in a group that is imported from a backup, or deleted and created again. The time does
+// not go backward, unless the new group's clocks are behind the time of the old group's last change. Revisions stay
+// below 2^53, and so are exact in JavaScript, until the year 2255.
 func nextRevision(last uint64, e raft.Entry) uint64 {
 	return max(last+1, uint64(max(e.Time.UnixMicro(), 0)))
 }

@@ -20,15 +20,16 @@ type upgrade struct {
 
 var (
 	countedWrite = typed.Command(app, "write", (*Store).write)
-	// replacesCountedWrite lets a retry find the result of a counted write.
+	// replacesCountedWrite lets a retry after the upgrade get the result of a first attempt that ran as countedWrite.
 	replacesCountedWrite = typed.Replaces(countedWrite, func(w Write) Write { return w })
 	lastRevision         = typed.Query(app, "revision", func(s *Store, _ struct{}) (uint64, error) { return s.Rev, nil })
 )
 
-// writeDuringUpgrade is write.Do, but sends a counted write while some member is not known to be upgraded.
+// writeDuringUpgrade is write.Do, but sends the old command countedWrite while some member is not known to be upgraded.
 //
-// It does not use typed.Fallback, which would also begin to count in a new group of which one member has not started yet.
-// That group may replace one whose fencing tokens were higher, so its writes fail until all its members have started.
+// It does not use typed.Fallback, because that would also send counted writes in a new group while one member has not
+// started yet. The new group may replace a group whose fencing tokens were higher. So writes to a new group must fail
+// until all its members have started.
 func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed.DoOption) (Item, error) {
 	item, refusal := write.Do(ctx, to, w, key)
 	if !errors.Is(refusal, raft.ErrVersion) || raft.OutcomeOf(refusal) != raft.NotAppended {

@@ -28,7 +28,8 @@ func (w webhook) post(ctx context.Context, group string, events []typed.Event[It
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	// A client follows a redirect with a GET that has no body, and the 200 of that page would pass for a delivery.
+	// Don't follow redirects. The client would follow with a GET that has no body, and a 200 for that GET would be
+	// mistaken for a delivery.
 	c := http.Client{Transport: w.transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}

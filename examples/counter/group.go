@@ -30,7 +30,8 @@ func (g group) ask(ctx context.Context, method, path string, answer any) error {
 	return errors.Join(errs...)
 }
 
-// only returns a group with just the member id. It looks the address up in named, or else asks the group.
+// only returns a group that contains only the member with the given id. It looks that member's address up in the map
+// named, or else asks g.
 func (g group) only(ctx context.Context, id raft.PeerID, named map[raft.PeerID]string) (
 	group, error,
 ) {

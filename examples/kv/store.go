@@ -30,7 +30,7 @@ type part struct {
 
 type item struct {
 	Value   []byte
-	Version uint64    // the index of the command that has set it
+	Version uint64    // the index of the command that last set the key
 	Expires time.Time // zero if the key never expires
 }
 
@@ -77,7 +77,7 @@ func (s *store) Apply(e raft.Entry) any {
 		p.items, p.owned = maps.Collect(maps.All(p.items)), true
 	}
 	if c.TTL > 0 {
-		i.Expires = e.Time.Add(c.TTL) // a clock would differ between members
+		i.Expires = e.Time.Add(c.TTL) // use the entry's time, because the members' clocks differ
 	}
 	if p.items[c.Key] = i; c.Value == nil {
 		delete(p.items, c.Key)
@@ -131,7 +131,8 @@ func (s *store) Snapshot() (fsm.Saver, error) {
 	return pinned, nil
 }
 
-// Digest lets members compare their states. A snapshot will do, because JSON sorts the keys.
+// Digest lets members compare their states. A snapshot can serve as the digest, because JSON sorts the keys, so equal
+// states give equal bytes.
 func (s *store) Digest() (fsm.Saver, error) { return s.Snapshot() }
 
 type saver []map[string]item

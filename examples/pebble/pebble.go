@@ -30,7 +30,7 @@ const format = pebble.FormatWALSyncChunks
 const (
 	current     = "db"          // the database
 	restoring   = "restoring"   // the database that Restore is writing
-	restored    = "restored"    // that database once it is complete, until it replaces the current one
+	restored    = "restored"    // the complete restored database, until it replaces the current one
 	checkpoints = "checkpoints" // checkpoints that are being saved to snapshots
 )
 
@@ -76,7 +76,7 @@ func (t *Tally) open() error {
 	return nil
 }
 
-// Close closes the database, unless a Restore that has failed did so.
+// Close closes the database, unless a failed Restore has already closed it.
 func (t *Tally) Close() error {
 	if t.db == nil {
 		return nil

@@ -10,8 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// checkFirstStart rejects --bootstrap if any process has shards with other voters than this layout starts with.
-// Otherwise a process that joins with the flag would try to bootstrap those shards a second time.
+// checkFirstStart rejects --bootstrap if any process reports a shard with a voter that is not one of the shard's
+// initial voters in this layout. Otherwise a process that joins with the flag would try to bootstrap that shard a
+// second time.
 func (s *server) checkFirstStart(ctx context.Context) error {
 	founders := map[raft.GroupID][]raft.Peer{}
 	for i := range s.layout.Shards {

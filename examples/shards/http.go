@@ -91,7 +91,8 @@ func (s *server) serveKey(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(answer.body) // an error means that the client has gone
 }
 
-// serve works on any replica: the library passes writes on to the leader, and confirms reads there.
+// serve answers a request on any replica of the shard. The library forwards writes to the leader, and asks the leader
+// to confirm reads.
 func (sh *shard) serve(ctx context.Context, method, key string, value []byte) response {
 	var err error
 	answer := response{code: http.StatusNoContent}
@@ -146,7 +147,7 @@ func (s *server) forward(
 	return failure(errors.New("no process that answers has the shard "+string(g)), false)
 }
 
-// ask forwards a request to one process, and remembers whether that serves the shard.
+// ask forwards a request to the process at addr, and remembers whether that process serves the shard.
 func (s *server) ask(
 	ctx context.Context, g raft.GroupID, addr string, r *http.Request, value []byte,
 ) response {

@@ -237,7 +237,7 @@ func (s *show) handBack() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	err := await("a member in Java leads", func() bool {
-		_, err := s.here.TransferLeadership(ctx, "") // the best of the others
+		_, err := s.here.TransferLeadership(ctx, "") // the leader chooses the best of the other members
 		return err == nil
 	})
 	return errors.Join(err, s.write())

@@ -52,8 +52,8 @@ func (l *load) repeat(f func() error) {
 	})
 }
 
-// enqueue adds a job. A queue numbers its jobs, and has only one client. So the job's id shows
-// whether an earlier one was lost, or was added twice.
+// enqueue adds a job. A queue numbers its jobs, and has only one client. So the job's id shows whether an earlier job
+// was lost, or was added twice.
 func (l *load) enqueue(tenant string, count *uint64) error {
 	var job struct{ ID uint64 }
 	if err := l.request(l.ctx, "POST", "/tenants/"+tenant+"/jobs?payload=work", &job); err != nil {

@@ -46,8 +46,8 @@ type process struct {
 func (p *process) httpAddr() string { return service.HTTPAddr(p.addr) }
 func (p *process) pid() int         { return p.run.Pid }
 
-// add creates n members and returns them. They are not started yet. The first ones form a group,
-// later ones wait to be added to it.
+// add creates n members and returns them. They are not started yet. The members of the first call form a group. Members
+// of later calls wait to be added to that group.
 func (c *cluster) add(n int) ([]*process, error) {
 	addrs, err := FreeAddrs(n)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *cluster) add(n int) ([]*process, error) {
 // FreeAddrs returns n addresses for which both the Raft port and the HTTP port are free. The ports are below the range
 // for outgoing connections, because such a connection could take the port of a member that is down.
 func FreeAddrs(n int) (addrs []string, err error) {
-	pairs, err := child.FreeAddrs(n, 20000) // the second of each is service.HTTPAddr of the first
+	pairs, err := child.FreeAddrs(n, 20000) // each pair is a Raft address and its service.HTTPAddr
 	for _, pair := range pairs {
 		addrs = append(addrs, pair[0])
 	}
@@ -112,7 +112,8 @@ func (c *cluster) kill(p *process) {
 	p.run.Kill()
 }
 
-// connect tells each member which others it can't reach, because one of the two is cut off.
+// connect sends each member the addresses that it must not reach. A link is down if the member at either end is cut
+// off.
 func (c *cluster) connect() {
 	for _, p := range c.members {
 		var unreachable []string

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 )
 
-// Links dials the other members for a member of the demo, which can cut it off from them.
+// Links dials the other members on behalf of one member. The demo uses it to cut that member off from the others.
 type Links struct{ cut atomic.Pointer[[]string] }
 
 // Follow reads lines until r ends. Each line replaces the list of addresses that can't be reached.
@@ -41,7 +41,7 @@ func (l *Links) isCut(addr string) bool {
 
 var errCut = errors.New("the demonstration has cut this link")
 
-// link is a connection that breaks at the next write after it was cut.
+// link is a connection whose writes fail once the demo has cut it.
 type link struct {
 	net.Conn
 	links *Links

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// reconfigure changes the members under load: from three to five, two of them replaced while the
-// leader is killed in the middle of the change, and back to three.
+// reconfigure changes the membership under load. It grows the group from three members to five, replaces two of them
+// while it kills the leader, and shrinks the group back to three.
 func (d *demo) reconfigure(ctx context.Context) error {
 	steps := []func(context.Context) error{d.grow, d.transfer, d.replace, d.shrink}
 	if d.Duration == 0 {
@@ -59,8 +59,8 @@ func (d *demo) transfer(ctx context.Context) error {
 	return d.cluster.members[0].post(ctx, "/transfer", url.Values{"to": {to.id}})
 }
 
-// replace replaces two members in one change. The new ones start only when the change is in
-// progress: so it can't be over before the leader is killed.
+// replace replaces two members in one change. The new members start only once the change is in progress, so the change
+// can't finish before the leader is killed.
 func (d *demo) replace(ctx context.Context) error {
 	leader, _ := d.cluster.leader(ctx)
 	if leader == nil {

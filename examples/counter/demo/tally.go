@@ -12,7 +12,8 @@ type tally struct {
 	mu sync.Mutex
 	// last has, for each client, the total in its latest acknowledgement.
 	last []int64
-	// next is the lowest total that is not accounted for. Every lower total was acknowledged, or is counted in twice.
+	// next is the lowest total that is not accounted for. Every lower total was acknowledged, or is counted in the
+	// field twice.
 	next int64
 	// told has the acknowledged totals from next on.
 	told map[int64]bool
@@ -51,7 +52,8 @@ func (t *tally) add(client int, a ack) {
 	}
 	t.recent = append(t.recent, a)
 	first := slices.IndexFunc(t.recent, func(r ack) bool { return r.acked > a.acked-recentTime })
-	t.recent = t.recent[max(0, first-1):] // the extra one shows the length of the pause after it
+	// Keep one acknowledgement that is older than recentTime, so that the pause which follows it can be measured.
+	t.recent = t.recent[max(0, first-1):]
 }
 
 // read notes the counter that a member has returned. acked is how many increments were acknowledged

@@ -155,7 +155,9 @@ func (w *watcher) status(out http.ResponseWriter, r *http.Request) {
 		}
 	}
 	load := w.tally.status()
-	load.Acked, load.Totals = acked, read // use the count from before the reads, which every total must include
+	// Report the number of acknowledgements from before the reads, because every total that was read must include
+	// those.
+	load.Acked, load.Totals = acked, read
 	out.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(out).Encode(map[string]any{
 		"reports":   slices.DeleteFunc(reports, func(m json.RawMessage) bool { return m == nil }),

@@ -87,8 +87,8 @@ func (m *member) httpAddrs() (addrs []string) {
 	return addrs
 }
 
-// get reads the counter. Query makes sure that this member has applied every increment that was
-// acknowledged before, by whatever member.
+// get reads the counter. Query makes sure that this member has applied every increment that was acknowledged earlier by
+// any member.
 func (m *member) get(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), RequestTimeout)
 	defer cancel()
@@ -100,8 +100,7 @@ func (m *member) get(w http.ResponseWriter, r *http.Request) {
 	reply(w, total)
 }
 
-// changeMembers adds and removes members, all in one change: either all of it happens or nothing.
-// It answers when that is done.
+// changeMembers adds and removes members in one atomic membership change. It responds when the change is complete.
 func (m *member) changeMembers(w http.ResponseWriter, r *http.Request) {
 	changes, err := parseChanges(r)
 	if err != nil {
@@ -154,7 +153,8 @@ func (m *member) transferLeadership(w http.ResponseWriter, r *http.Request) {
 	reply(w, leader)
 }
 
-// fail reports an error of the library. For an increment it says whether that may still be applied.
+// fail writes an error of the library as the response. For an increment, the error's text says whether the increment
+// may still be applied.
 func fail(w http.ResponseWriter, err error) {
 	code := http.StatusServiceUnavailable // the client tries another member
 	for _, final := range []error{

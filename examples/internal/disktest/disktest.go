@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Tally counts votes. A command is the name that gets a vote. Votes returns those of a name.
+// Tally counts votes. A command is the name that gets a vote. Votes returns the count for a name.
 type Tally interface {
 	fsm.StateMachine
 	fsm.BatchApplier

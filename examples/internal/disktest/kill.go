@@ -69,7 +69,7 @@ func checkVotes(t *testing.T, tally Tally, round string, acknowledged int) {
 	}
 }
 
-// untilKilled runs a member in a process, kills that, and returns how many votes were acknowledged.
+// untilKilled runs a member in a child process, kills the process, and returns how many votes were acknowledged.
 func untilKilled(t *testing.T, dir, round string) (acknowledged int) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+regexp.QuoteMeta(t.Name())+"$")
 	cmd.Env = append(os.Environ(), dirVariable+"="+dir, roundVariable+"="+round)
