@@ -5,7 +5,7 @@ package checkers
 // of it. TestExcusesAreDocumented compares the two lists.
 type Excuse uint8
 
-// The excuses, in the order of the known limits. Each comment names the affected invariants, and what is relaxed.
+// The excuses. Each comment names the affected invariants, and what is relaxed.
 const (
 	LostMajority       Excuse = iota // I20, I25: a majority loses its data only in a forced recovery; see reset.go
 	EarlyLoss                        // no voter fails for good before all initial voters know the group
