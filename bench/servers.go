@@ -35,17 +35,37 @@ func (c *cluster) startClients(o options) (err error) {
 	return err
 }
 
-// fill has the clients put each key once, so that every get finds a value.
+// fill stores each key once, so that every get finds a value.
 func (c *cluster) fill(keys int) error {
-	c.keys = keys
+	if c.keys = keys; isService(c.system) {
+		return c.fillOnLeader()
+	}
 	_, err := c.clients.ask(request{
 		Op: opFill, Peers: c.peers, Count: keys, Cell: cell{kindWrite, 128, 64},
 	})
 	return err
 }
 
-// withEtcd removes etcd's server from the options if its program can't be run. It also returns a sentence for the
-// report, with etcd's version or the reason for skipping it.
+// fillOnLeader uses the service's own command for many keys, because clients would need minutes for millions of them.
+// It returns when every member has the keys.
+func (c *cluster) fillOnLeader() error {
+	leader, err := c.leader()
+	if err != nil {
+		return err
+	}
+	if _, err := leader.ask(request{Op: opFill, Count: c.keys, Cell: cell{kindWrite, 128, 1}}); err != nil {
+		return err
+	}
+	filled, err := leader.ask(request{Op: opStatus})
+	for _, p := range c.members {
+		if err == nil {
+			_, err = p.await("the keys", func(r replica) bool { return r.Applied >= filled.Replica.Applied })
+		}
+	}
+	return err
+}
+
+// withEtcd returns the options without etcd's server if that can't be run, and a sentence about it.
 func withEtcd(o options, progress io.Writer) (options, string) {
 	at := slices.Index(o.systems, nameEtcdServer)
 	if at < 0 {
