@@ -65,7 +65,8 @@ func (c *cluster) fillOnLeader() error {
 	return err
 }
 
-// withEtcd returns the options without etcd's server if that can't be run, and a sentence about it.
+// withEtcd removes etcd's server from the options if its program can't be run. It also returns a sentence for the
+// report, with etcd's version or the reason for skipping it.
 func withEtcd(o options, progress io.Writer) (options, string) {
 	at := slices.Index(o.systems, nameEtcdServer)
 	if at < 0 {
