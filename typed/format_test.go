@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -160,4 +161,22 @@ func FuzzReply(f *testing.F) {
 			require.ErrorAs(t, err, new(*raft.Error))
 		}
 	})
+}
+
+func TestGoldenAtomicCommands(t *testing.T) {
+	h := newHall(typed.Atomic())
+	m := h.NewMachine()
+	hold := h.hold.Encode(hallHold{User: "ann", Seats: []string{"a", "a"}}, typed.Key("k"))
+	applyAt(m, 1, h.put.Encode(freeSeats("a")))
+	before := snapshotOf(m)
+	refused := must(bridge.TrierOf(m).Try(t.Context(), hold, raft.LogID{Term: 1, Index: 2}, true))
+
+	for name, cmd := range map[string][]byte{"command-atomic": hold, "command-refused-on-trial": refused} {
+		d := newDirect(t, h.NewMachine())
+		require.NoError(t, d.machines[0].Restore(streamOf(before)))
+		_, err := h.hold.Result(must(d.Apply(t.Context(), golden(t, name, cmd))).Value)
+		require.ErrorIs(t, err, errSeatTaken, name)
+		_, err = h.hold.Do(t.Context(), d, hallHold{User: "bob", Seats: []string{"a"}})
+		require.NoError(t, err, "%s has left the seat free", name)
+	}
 }
