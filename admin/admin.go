@@ -69,6 +69,8 @@ func WithReady(f func() error) Option {
 //	POST /verify    compares the states of all members; 200 also if they differ
 //	POST /backup    the response is a backup with everything that was acknowledged before. With
 //	                stale=true it has what this member has applied, and needs no leader
+//	POST /backup/done
+//	                records in this member's [node.Metrics] that a good backup has just been stored
 //	POST /restore   replaces the state of the whole group with the backup in the body, which
 //	                may be compressed with gzip. With hold=true the group is then held: it rings
 //	                no alarm, delivers no event and runs no background work
@@ -121,6 +123,8 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"POST /backup":   h.post(&operation{do: h.backup, parameters: []string{"stale", "diverged"}}),
 		"POST /restore":  h.post(&operation{do: h.restore, parameters: []string{"hold"}, upload: true}),
 		"POST /release":  h.post(&operation{do: h.release}),
+
+		"POST /backup/done": h.post(&operation{do: h.backupDone}),
 	}
 }
 

@@ -24,6 +24,9 @@ import (
 //	               limit=N groups, 1000 by default; pass its "next" as after=ID to get the next.
 //	               brief=true leaves out all but the state and the leader
 //	POST /backup   the response is a backup of all groups, see [node.Host.Backup]
+//	POST /backup/done
+//	               records that a good backup of all groups has just been stored. With a group, it
+//	               records nothing
 //	POST /restore  restores all groups of the backup in the body, see [node.Host.Restore]
 //
 // The routes below /placement serve package placement, see [WithReplicas].
@@ -43,6 +46,8 @@ func (h *hostHandler) hostMux() *http.ServeMux {
 		"GET /{$}": h.get(servePage("/host.html")), "GET /status": h.get(h.hostStatus),
 		"POST /backup":  h.post(&operation{do: h.backupAll}),
 		"POST /restore": h.post(&operation{do: h.restoreAll, upload: true}),
+
+		"POST /backup/done": h.post(&operation{do: h.backupAllDone}),
 	}
 	mux := http.NewServeMux()
 	for pattern := range h.routes() {

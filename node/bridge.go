@@ -2,12 +2,20 @@ package node
 
 import (
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // clusterHandle gives package cluster access to the internals of the Host that embeds it.
 type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
+
+// backupHandle lets package admin record the time of a backup in the Node or Host that embeds it.
+type backupHandle = bridge.BackupHandle
+
+func newBackupHandle(dir string) backupHandle {
+	return bridge.NewBackupHandle(datadir.OpenLastBackup(dir))
+}
 
 // inside implements bridge.Inside.
 type inside struct{ *replica.Host }

@@ -20,6 +20,7 @@ import (
 type Host struct {
 	adminHandle
 	clusterHandle
+	backupHandle
 
 	opts    HostOptions
 	runtime *replica.Host
@@ -51,7 +52,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	}
 	o.Logger = h.Logger()
 	own := make(chan struct{}, maxOwnCommands)
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own, new(bridge.Calls)}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), newBackupHandle(o.Dir), o, h, own, new(bridge.Calls)}, nil
 }
 
 // ID returns HostOptions.ID.
@@ -78,6 +79,7 @@ func (h *Host) Err() error { return h.runtime.Err() }
 func (h *Host) Metrics() Metrics {
 	m := metricsOf(h.runtime.Metrics())
 	m.addCalls(h.calls)
+	m.LastBackup = bridge.LastBackupOf(h).Time()
 	for n := range h.Groups() {
 		m.addUndelivered(n)
 	}

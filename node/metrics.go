@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 )
 
@@ -44,6 +45,11 @@ type Metrics struct {
 	// Undelivered counts the events that wait for a delivery of a typed.Feed, once for each delivery. Every member of a
 	// group reports this count, and a Host reports the sum over its members.
 	Undelivered uint64
+
+	// LastBackup is when a good backup was last reported to this member, as "raftctl backup --keep" does. It is zero if
+	// none was reported, and survives restarts. A member misses reports while it is down, so use the latest time of all
+	// members. A Host and its members count only backups of all groups.
+	LastBackup time.Time
 }
 
 // Histogram is a distribution of durations.
@@ -65,6 +71,11 @@ func (n *Node) Metrics() Metrics {
 	m := metricsOf(n.replica.Metrics())
 	m.addCalls(&n.calls)
 	m.addUndelivered(n)
+	if n.host != nil {
+		m.LastBackup = bridge.LastBackupOf(n.host).Time()
+	} else {
+		m.LastBackup = bridge.LastBackupOf(n).Time()
+	}
 	return m
 }
 

@@ -11,6 +11,8 @@ import (
 // Node is a running member of a group, see [Start] and [Host.Start]. Its methods may be called
 // concurrently.
 type Node struct {
+	backupHandle
+
 	replica *replica.Replica
 	host    *Host // nil for a standalone member, which the function Start creates
 	opts    Options

@@ -24,6 +24,7 @@ func Start(o Options) (*Node, error) {
 			raft.ErrFormat, o.Dir)
 	}
 	n := newNode(o, replica.NewSole)
+	n.backupHandle = newBackupHandle(o.Dir)
 	n.countCallsIn(&n.calls)
 	if err := replica.StartSole(n.replica); err != nil {
 		return nil, err

@@ -252,3 +252,27 @@ groups:
           summary: No member of {{ $labels.raft_cluster }} reports any longer.
           description: Start the members, or mend the scraping. If you have removed the service, silence this for a day.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  # "raftctl backup --keep" reports each good backup to all members that it reaches. A member that
+  # was down or is new has missed reports, so the latest time counts. 26 hours suit a daily backup.
+  - name: jraft-backup
+    rules:
+      - alert: RaftBackupOld
+        expr: time() - max by (cluster, namespace, job, raft_cluster, group) (jraft_last_backup_timestamp_seconds > 0) > 26 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last good backup of {{ $labels.raft_cluster }} is {{ $value | humanizeDuration }} old.
+          description: Read the output of the last scheduled "raftctl backup", and check that the schedule still runs.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftNoBackup
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_last_backup_timestamp_seconds) == 0
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: No member of {{ $labels.raft_cluster }} knows of a good backup.
+          description: Schedule "raftctl backup DIR --keep N". If it is scheduled, read its output.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md

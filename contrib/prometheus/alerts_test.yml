@@ -70,3 +70,39 @@ tests:
               summary: The application of group g has the warning lossy-state.
               description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  - name: backups stop after two hours and resume after thirty, n2 has missed one, and n3 is new
+    interval: 5m
+    input_series:
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n1"}', values: 0x11 3600x11 7200x335 108000x12}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n2"}', values: 0x11 3600x360}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n3"}', values: 0x372}
+    alert_rule_test:
+      - {alertname: RaftBackupOld, eval_time: 28h}
+      - alertname: RaftBackupOld
+        eval_time: 29h
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue}
+            exp_annotations:
+              summary: The last good backup of queue is 1d 3h 0m 0s old.
+              description: Read the output of the last scheduled "raftctl backup", and check that the schedule still runs.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+      - {alertname: RaftNoBackup, eval_time: 29h}
+      - {alertname: RaftBackupOld, eval_time: 30h5m}
+
+  - name: a group is never backed up, and its members restart in turn
+    interval: 5m
+    input_series:
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n1"}', values: 0x100 stale 0x230}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n2"}', values: 0x110 stale 0x220}
+    alert_rule_test:
+      - {alertname: RaftNoBackup, eval_time: 25h}
+      - alertname: RaftNoBackup
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue}
+            exp_annotations:
+              summary: No member of queue knows of a good backup.
+              description: Schedule "raftctl backup DIR --keep N". If it is scheduled, read its output.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+      - {alertname: RaftBackupOld, eval_time: 27h}

@@ -63,6 +63,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 		describe(durations[i].name, durations[i].help)
 	}
 	describe(logRoom, "How many more bytes of entries the disk can take.")
+	describe(lastBackup, "When a good backup was last reported to the member, in Unix time; 0 if none was.")
 	describe(problem, "Whether the member has the problem (1) or not (0).", "problem")
 	describe(failedCommands, "Commands that ended with an error, by cause.", "cause")
 	describe(followerLag, "Entries that a follower does not have yet. Only the leader knows.",
@@ -81,6 +82,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 // These metrics have extra labels or are not always exported, so they don't fit into the table values.
 const (
 	logRoom         = "jraft_log_room_bytes"
+	lastBackup      = "jraft_last_backup_timestamp_seconds"
 	problem         = "jraft_problem"
 	failedCommands  = "jraft_failed_commands_total"
 	followerLag     = "jraft_follower_lag_entries"
@@ -196,7 +198,8 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	c.collectHealth(out)
 }
 
-// collectWork sends the duration histograms, the counts of calls and of failed commands, and the free space of the log.
+// collectWork sends the duration histograms, the counts of calls and of failed commands, the time of the last backup,
+// and the free space of the log.
 func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
 	d.collectCalls(out, m)
 	for i := range durations {
@@ -208,6 +211,7 @@ func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
 		out <- prometheus.MustNewConstHistogram(d.byName[durations[i].name], h.Count, h.Sum.Seconds(),
 			buckets)
 	}
+	out <- d.metric(lastBackup, prometheus.GaugeValue, float64(max(m.LastBackup.Unix(), 0)))
 	if m.LogRoom >= 0 {
 		out <- d.metric(logRoom, prometheus.GaugeValue, float64(m.LogRoom))
 	}

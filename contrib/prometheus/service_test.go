@@ -2,12 +2,17 @@ package prometheus_test
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
 	raftprom "github.com/jraft-go/jraft/contrib/prometheus"
@@ -44,5 +49,16 @@ func TestHandler(t *testing.T) {
 		require.Regexp(t, alive, scrape(c))
 		require.Contains(t, scrape(c), "jraft_cluster_healthy")
 		require.Contains(t, scrape(c.Host()), "jraft_host_groups")
+
+		everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
+		for b, routes := range map[service.Backend]http.Handler{
+			g.Node("n1"): admin.Handler(g.Node("n1"), everybody), c: admin.ClusterHandler(c, everybody),
+		} {
+			const lastBackup = `jraft_last_backup_timestamp_seconds\{.*\} `
+			require.Regexp(t, lastBackup+"0\n", scrape(b))
+			now := fmt.Sprintln(float64(time.Now().Unix()))
+			routes.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/backup/done", nil))
+			require.Regexp(t, lastBackup+regexp.QuoteMeta(now), scrape(b))
+		}
 	})
 }
