@@ -30,23 +30,26 @@ For processes that run many groups, FILE is a tar archive with a backup of every
 them has. The groups are backed up one after the other: it is no consistent cut across groups.
 
 If a group of a cluster can't be backed up, the command names it, leaves the backup of all others in
-FILE.incomplete, and exits with 4.`,
+FILE.incomplete, and exits with 4.
+
+With --keep, which is meant for a scheduler, FILE is a directory. The command adds a verified backup,
+deletes the oldest, and reports the time to the members for their metrics. A failed or partial backup
+deletes no good one, and neither does a backup of a group that was bootstrapped again.`,
+		Example: `  raftctl backup state.backup
+  raftctl backup /backups --keep 48 --verify-with /usr/local/bin/queue`,
 		Args: cobra.ExactArgs(1),
+		PreRunE: func(c *cobra.Command, args []string) error {
+			return flags.checkKeep(c.Flags().Changed("keep"), args[0], t.diverged)
+		},
 		RunE: action(func(ctx context.Context, args []string) error {
-			return t.writeBackup(args[0], func(w io.Writer) error {
-				var received meter
-				stop := t.showProgress(ctx, received.line("received"))
-				err := t.download(ctx, flags.stale, io.MultiWriter(w, &received))
-				stop()
-				if !errors.Is(err, errHost) {
-					return err
-				}
-				if cluster := t.findCluster(ctx); cluster != nil {
-					return t.downloadCluster(ctx, cluster, flags, w)
-				}
-				return t.downloadAll(ctx, flags, w)
-			})
+			if flags.keep > 0 {
+				return t.keepBackup(ctx, args[0], flags)
+			}
+			return t.writeBackup(args[0], func(w io.Writer) error { return t.downloadAny(ctx, flags, w) })
 		})}
+	c.Flags().IntVar(&flags.keep, "keep", 0, "write into a directory, and keep this `number` of backups there")
+	c.Flags().StringVar(&flags.verifyWith, "verify-with", "",
+		"with --keep, also check that this `program` of package service can restore the backup")
 	c.Flags().BoolVar(&flags.stale, "stale", false,
 		"accept what the first member that answers has applied: this needs no leader")
 	c.Flags().BoolVar(&flags.partial, "partial", false,
@@ -54,6 +57,25 @@ FILE.incomplete, and exits with 4.`,
 	exceptFlag(c, &flags.except)
 	divergedFlag(c, &t.diverged)
 	return t.limited(c)
+}
+
+// downloadAny writes a backup of the group, the cluster or the Hosts that the addresses lead to.
+func (t *tool) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) error {
+	var received meter
+	stop := t.showProgress(ctx, received.line("received"))
+	err := t.download(ctx, flags.stale, io.MultiWriter(w, &received))
+	stop()
+	if !errors.Is(err, errHost) {
+		return err
+	}
+	if cluster := t.findCluster(ctx); cluster != nil {
+		return t.downloadCluster(ctx, cluster, flags, w)
+	}
+	if flags.keep > 0 {
+		return failed(errors.New("--keep is for one group or a cluster: Hosts have no common ID that would "+
+			"reveal that they have lost their groups"), "add --group, or leave --keep out")
+	}
+	return t.downloadAll(ctx, flags, w)
 }
 
 func divergedFlag(c *cobra.Command, diverged *bool) {
@@ -153,6 +175,12 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
 	info, err := f.Stat()
 	isDir := err == nil && info.IsDir()
+	if isDir {
+		if kept, _ := listKept(name); len(kept) > 0 {
+			f.Close()
+			return nil, failed(errors.New(describeKept(name, kept)), "name one of these files")
+		}
+	}
 	if isDir || err == nil && info.Mode().IsRegular() && !shared {
 		b.file = info
 	}

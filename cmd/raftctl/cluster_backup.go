@@ -64,10 +64,10 @@ func (l *lazyBody) Read(p []byte) (int, error) {
 	return r.Read(p)
 }
 
-// toBackUp returns the groups that exist, and their sorted names.
+// toBackUp returns the groups that exist, and the names of the stored groups that the directory does not list.
 func (t *tool) toBackUp(
 	ctx context.Context, c *clusterClient, flags backupFlags,
-) (groups map[raft.GroupID]adminjson.ClusterGroup, names []raft.GroupID, err error) {
+) (groups map[raft.GroupID]adminjson.ClusterGroup, unlisted []raft.GroupID, err error) {
 	list, err := c.groups(ctx, url.Values{})
 	if err != nil {
 		return nil, nil, err
@@ -77,7 +77,6 @@ func (t *tool) toBackUp(
 			"missing"), "see raftctl members; to back up those that this process knows, add --partial")
 	}
 	groups = map[raft.GroupID]adminjson.ClusterGroup{}
-	var unlisted []raft.GroupID
 	for _, g := range list.Groups {
 		switch name := raft.GroupID(g.Name); g.State {
 		case adminjson.Deleting:
@@ -97,7 +96,7 @@ func (t *tool) toBackUp(
 		fmt.Fprintf(t.messages, "warning: the directory does not list, and the backup lacks, %s\n",
 			printable(health.Some(unlisted, len(unlisted))))
 	}
-	return groups, slices.Sorted(maps.Keys(groups)), nil
+	return groups, unlisted, nil
 }
 
 func hasProblem(g adminjson.ClusterGroup, kind string) bool {
@@ -111,10 +110,11 @@ var errExcepted = errors.New("--except names it")
 func (t *tool) downloadCluster(
 	ctx context.Context, c *clusterClient, flags backupFlags, w io.Writer,
 ) error {
-	groups, names, err := t.toBackUp(ctx, c, flags)
+	groups, unlisted, err := t.toBackUp(ctx, c, flags)
 	if err != nil {
 		return err
 	}
+	names := slices.Sorted(maps.Keys(groups))
 	wanted, err := without(names, items(flags.except...))
 	if err != nil {
 		return err
@@ -162,13 +162,17 @@ func (t *tool) downloadCluster(
 	if err != nil {
 		return inContext(err)
 	}
+	if flags.keep > 0 {
+		// Earlier backups may have the unlisted groups, so this backup must not replace them.
+		missing = append(missing, unlisted...)
+	}
 	if len(missing) == 0 {
 		return nil
 	}
 	return incomplete{&failure{
 		Text: fmt.Sprintf("the backup lacks %s. It has the other groups, and as a file its name ends "+
 			"with %s", health.Some(missing, len(missing)), incompleteSuffix),
-		Next: "keep the earlier backups of those groups, and see raftctl members. --stale backs up a " +
+		Next: "keep the earlier backups of those groups, and see raftctl members. Without --keep, --stale backs up a " +
 			"group that only lacks a quorum, and --except leaves one out",
 		Changed: "no", code: exitDamage,
 	}}

@@ -360,6 +360,7 @@ func TestLongHostsBecomeACluster(t *testing.T) {
 	}
 	ctl(t, 0, "bootstrap")
 	ctlUntil(t, 0, "2 unlisted", "members", "--spare", "1")
+	ctlUntil(t, exitDamage, "the backup lacks 2 groups", "backup", t.TempDir(), "--keep=1")
 	require.Contains(t, ctl(t, 0, "adopt"), "This would enter 2 groups")
 	require.Contains(t, ctl(t, 0, "adopt", "--except", "orders.shards-2"), "group orders.shards-1 in")
 	ctl(t, exitFailed, "adopt", "--yes") // n4 is a member, and still a plain Host

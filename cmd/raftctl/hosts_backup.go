@@ -101,6 +101,8 @@ func inContext(err error) *failure {
 type backupFlags struct {
 	stale, partial bool
 	except         []string
+	keep           int
+	verifyWith     string
 }
 
 // unheard returns the processes that are missing from the view, and whether they are enough to hide a whole group. A

@@ -25,6 +25,8 @@ type Backup struct {
 	Group   raft.GroupID
 	Size    int64      // the size according to the header
 	Last    raft.Index // the last entry that the backup covers
+	// Life is the life ID of the group that the backup was taken from. See [raft.Configuration].
+	Life uint64
 
 	// content reads the data after the header.
 	content *bufio.Reader
@@ -141,7 +143,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	}
 	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
 		func(meta raft.SnapshotMeta) raft.Configuration { // called only to read the metadata
-			b.Last = meta.Last.Index
+			b.Last, b.Life = meta.Last.Index, meta.Configuration.Life
 			return meta.Configuration
 		})
 	return b, err

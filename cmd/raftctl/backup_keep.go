@@ -1,0 +1,222 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+	store "github.com/jraft-go/jraft/snapshot"
+)
+
+const (
+	// lockName is the file whose lock keeps two runs of backup --keep out of the same directory.
+	lockName = ".lock"
+	// pendingName is the backup that is being written or verified. The name is fixed, so that runs that are killed
+	// can't fill the disk.
+	pendingName = "backup.part"
+)
+
+// checkKeep rejects the command lines that don't fit --keep. The argument given says whether that flag is set.
+func (f backupFlags) checkKeep(given bool, target string, diverged bool) error {
+	switch {
+	case !given && f.verifyWith != "":
+		return errors.New("--verify-with needs --keep; to verify a single file, run PROGRAM inspect verify FILE")
+	case !given:
+		return nil
+	case f.keep < 1:
+		return fmt.Errorf("--keep is %d, need at least 1", f.keep)
+	case target == standardStream:
+		return errors.New("--keep needs a directory, not the standard output")
+	case f.stale || f.partial || len(f.except) > 0 || diverged:
+		return errors.New("--keep excludes --stale, --partial, --except and --diverged, because such a backup " +
+			"must not replace a good one")
+	}
+	return nil
+}
+
+// keepBackup implements backup --keep. It deletes older backups only after the new backup is verified and durable.
+func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) error {
+	if err := vfs.OS().MkdirAll(filepath.ToSlash(dir)); err != nil {
+		return failed(err, "with --keep, name a directory that this user can write to")
+	}
+	lock, err := vfs.OS().Lock(filepath.Join(dir, lockName), "raftctl backup")
+	if err != nil {
+		return failed(err, "see that no other backup runs, and that this user can write to the directory "+dir)
+	}
+	defer lock.Close()
+
+	pending := filepath.Join(dir, pendingName)
+	defer os.Remove(pending) // This fails harmlessly after the rename.
+	added, size, flaw := t.takeVerified(ctx, pending, flags)
+	if flaw != nil && added.flaw == "" {
+		return flaw
+	}
+	file := filepath.Join(dir, added.name())
+	if err := os.Rename(pending, file); err != nil {
+		return err
+	}
+	if err := vfs.OS().SyncDir(dir); err != nil {
+		return err
+	}
+	if flaw == nil {
+		t.reportBackup(ctx)
+	}
+	kept, err := rotate(dir, added, flags.keep)
+	if err != nil {
+		err = &failure{Text: fmt.Sprintf("%s is stored, but older backups could not be deleted: %v", file, err),
+			Changed: "yes", Next: "delete them before the disk is full", code: exitUnknown, partly: true}
+	}
+	if err := cmp.Or(flaw, err); err != nil {
+		return err
+	}
+	return t.print(map[string]any{"file": file, "bytes": size},
+		fmt.Sprintf("done. %s has %d bytes\n%s", file, size, describeKept(dir, kept)))
+}
+
+// takeVerified writes a backup to file, and verifies the file. If the backup is flawed but still worth keeping,
+// takeVerified sets k.flaw, and returns the reason as its error.
+func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags) (k keptBackup, size int64, err error) {
+	began := time.Now()
+	_ = os.Remove(file) // If a leftover file can't be removed, OpenFile fails.
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return k, 0, err
+	}
+	err = t.downloadAny(ctx, flags, f)
+	gaps, isIncomplete := errors.AsType[incomplete](err)
+	if isIncomplete {
+		err = nil
+	}
+	info, statErr := f.Stat()
+	if err = errors.Join(err, f.Sync(), statErr, f.Close()); err != nil {
+		return k, 0, err
+	}
+	life, err := t.verifyChecksums(ctx, file)
+	if err != nil {
+		return k, 0, err
+	}
+	k = newKeptBackup(began, life)
+	if isIncomplete {
+		k.flaw, err = incompleteSuffix, gaps
+	} else if err = verifyWith(ctx, flags.verifyWith, file); err != nil {
+		k.flaw = unverifiedSuffix
+	}
+	return k, info.Size(), err
+}
+
+// verifyChecksums reads a backup file as a restore would, and returns the life ID of its group or cluster.
+func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64, err error) {
+	b, err := openBackup(ctx, file)
+	if err != nil {
+		return 0, err
+	}
+	defer b.Close()
+	verify := func(one *backupfile.Backup) error {
+		if err := store.VerifyExport(one); err != nil {
+			return fmt.Errorf("read %s back: %w", file, err)
+		}
+		return nil
+	}
+	if b.archive == nil {
+		return b.Life, verify(b.Backup)
+	}
+	if err := b.archive.Each(verify); err != nil {
+		return 0, err
+	}
+	// Ask for the ID after the download. If the cluster was replaced meanwhile, a backup of the new cluster then can't
+	// get the old cluster's ID.
+	return c.clusterLife(ctx)
+}
+
+// clusterLife returns the life ID of the directory group, which identifies a cluster while other groups come and go.
+func (c *client) clusterLife(ctx context.Context) (uint64, error) {
+	v, err := c.directories().look(ctx)
+	if err != nil {
+		return 0, err
+	}
+	life, err := strconv.ParseUint(v.best().Life, 16, 64)
+	for _, s := range v.answers() {
+		if err != nil || s.Life != "" && s.Life != v.best().Life {
+			return 0, failed(errors.New("the processes don't all belong to one bootstrapped cluster"),
+				"see raftctl members")
+		}
+	}
+	return life, nil
+}
+
+// verifyWith lets a program of package service restore a backup in memory. It does nothing if program is empty.
+func verifyWith(ctx context.Context, program, file string) error {
+	if program == "" {
+		return nil
+	}
+	cmd := exec.CommandContext(ctx, program, "inspect", "verify", file)
+	cmd.WaitDelay = graceTime
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	return &failure{
+		Text: fmt.Sprintf("%s has not accepted the backup, so the file's name ends with %s: %v\n%s",
+			program, unverifiedSuffix, cmp.Or(context.Cause(ctx), err), bytes.TrimSpace(out)),
+		Next:    "see that --verify-with names the program that the members run, and that it has as much memory as a member",
+		Changed: "no", code: exitDamage,
+	}
+}
+
+// reportBackup lets every reachable member record the time of a good backup for its metrics. A failure is only a
+// warning, because the backup is stored, and the alerts use the latest time that any member has.
+func (t *tool) reportBackup(ctx context.Context) {
+	all, err := t.everyProcess(ctx)
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	errs := make([]error, len(all.addrs))
+	var requests sync.WaitGroup
+	for i, addr := range all.addrs {
+		requests.Go(func() {
+			one := all.forGroup(raft.GroupID(all.group), []string{addr})
+			body, err := one.postToNamed(ctx, request{path: "/backup/done", harmless: true, host: true})
+			if errs[i] = err; err == nil {
+				body.Close()
+			}
+		})
+	}
+	requests.Wait()
+	if err := cmp.Or(err, errors.Join(errs...)); err != nil {
+		fmt.Fprintf(t.messages, "warning: the backup is good, but the metrics of some members won't show it: %s\n",
+			printable(err.Error()))
+	}
+}
+
+// everyProcess returns a client with an address for each process of the cluster, or for each member of the group that
+// answers. After an error, the client has no addresses.
+func (c *client) everyProcess(ctx context.Context) (*client, error) {
+	if cluster := c.findCluster(ctx); cluster != nil && c.group == "" {
+		v, err := cluster.verdict(ctx)
+		var paths []string
+		for _, p := range v.Processes {
+			if !p.Retired {
+				paths = append(paths, "/~"+string(p.ID))
+			}
+		}
+		return cluster.forPaths(cluster.addrs[0], paths...), err
+	}
+	v, err := c.look(ctx)
+	all := *c
+	all.addrs, all.users = nil, map[string]*url.Userinfo{}
+	for _, h := range v.hosts {
+		all.addrs, all.users[h.addr] = append(all.addrs, h.addr), h.user
+	}
+	return &all, err
+}
