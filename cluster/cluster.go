@@ -101,7 +101,7 @@ func (c *Cluster) start() error {
 	var err error
 	if c.rpc, err = rpc.New(rpc.Options{
 		Transport: c.hostOpts.Transport, Cluster: c.hostOpts.Cluster, ID: c.hostOpts.ID,
-		Patience: c.timeout, Errors: routedErrors,
+		Patience: c.timeout, Errors: routedErrors, Roster: roster{c},
 	}); err != nil {
 		return err
 	}
@@ -111,6 +111,7 @@ func (c *Cluster) start() error {
 			return err
 		}
 	}
+	c.rpc.ServeDetours(c.allowProcess)
 	c.spawn(c.keepRegistered)
 	c.whileLeading(c.placeGroups)
 	c.whileLeading(c.collect)

@@ -1,12 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -92,20 +92,72 @@ func TestAProcessThatHearsNobodyMovesNoLeader(t *testing.T) {
 	})
 }
 
-// The directory's leader can't record a move if it does not reach the group's leader.
-func TestSearchTakesADetourIfNoReplicaKnowsTheLeader(t *testing.T) {
-	s, route := search{self: "self", timeout: time.Second}, []raft.PeerID{"former", "leader"}
-	for s.waited < s.timeout {
-		switch h, ok := s.next(route); {
-		case !ok:
-			require.NoError(t, s.endRound(func() raft.PeerID { return "other" }))
-		case h == hop{to: "leader", via: "other"}:
-			return
-		case h.to == "leader":
-			s.unreachable(h, rpc.ErrNotServed)
-		default:
-			require.NoError(t, s.failed(&groupCall{op: opApply}, h, raft.ErrNotLeader, time.Time{}))
+func (r *rig) cut(a, b raft.PeerID, l transport.Link) {
+	r.net.SetLink(rigAddr(a), rigAddr(b), l)
+	r.net.SetLink(rigAddr(b), rigAddr(a), l)
+}
+
+// votes returns the number of groups in which a process votes, according to the directory group.
+func (w *ward) votes(id raft.PeerID) (n int) {
+	for g := range w.state(w.leader().hostOpts.ID).Groups() {
+		if g.Lists(id) {
+			n++
 		}
 	}
-	t.Fatal("the search has taken no detour")
+	return n
+}
+
+func TestRepairGoesOnWithOneLinkCut(t *testing.T) {
+	slow.Test(t)
+	for name, link := range map[string]transport.Link{"refused": {Cut: true}, "silent": {Drop: 1}} {
+		bubble.Run(t, name, func(t *testing.T) {
+			w := newWard(t, 5, 5)
+			w.write()
+			// No group has both processes of a zone, so each keeps a connected majority.
+			_, err := w.leader().pilot.Node().TransferLeadership(w.minute(), "n1")
+			require.NoError(t, err)
+			w.cut("n1", "n4", link)
+			time.Sleep(2 * deadAfter)
+			h, err := w.up["n1"].Health(w.minute())
+			require.NoError(t, err)
+			require.Equal(t, 5, h.Processes["up"])
+			require.Equal(t, 5, h.Groups["ok"], h)
+
+			require.Positive(t, w.votes("n5"))
+			w.kill("n5")
+			w.eventually("n5 is replaced", func() bool { return w.votes("n5") == 0 })
+			require.Same(t, w.up["n1"], w.leader())
+			w.write()
+		})
+	}
+}
+
+func TestRepairReachesTheOnlyFreeProcessBehindACutLink(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 1)
+		w.start("n4")
+		w.awaitOrder(w.ids()...)
+		s := w.replica("g0").Status()
+		free := w.others(w.holders(s.Group)...)[0]
+		w.cut(s.Leader.ID, free, transport.Link{Cut: true})
+		victim := w.others(s.Leader.ID, free)[0]
+		w.kill(victim)
+		w.eventually("the dead voter is replaced", func() bool { return w.votes(victim) == 0 })
+	})
+}
+
+// The processes reject the service "forward" as release 7 does, so the call needs the service of that release.
+func TestRelease7ForwardsRoutedCalls(t *testing.T) {
+	slow.Test(t)
+	withRoutes(t, func(t *testing.T, r *routes) {
+		for _, c := range r.up {
+			c.rpc.ServeDetours(func(raft.PeerID) error { return errors.ErrUnsupported })
+		}
+		r.cut(r.outsider.hostOpts.ID, r.leader.hostOpts.ID, transport.Link{Cut: true})
+		time.Sleep(3 * time.Second)
+		require.Equal(t, 1, r.add(r.outsider, 1))
+		require.Equal(t, 1, r.sum(r.outsider))
+	})
 }

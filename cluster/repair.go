@@ -24,7 +24,7 @@ func (c *Cluster) startRepair() error {
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
 		Host: c.host, Member: c.pilot.Node, Start: c.run, Empty: c.beginFilling(),
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
-		Answers: c.answersThrough, Version: c.version,
+		Version: c.version,
 	})
 	c.repairLoop.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)

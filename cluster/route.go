@@ -18,9 +18,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A call goes to one replica at a time, which serves or rejects it. A process that relays a call (a detour) sends it
-// once, to the replica that the caller has named. So only the caller's process decides on retries, and it knows the
-// outcomes of all attempts.
+// A call goes to one replica at a time, which serves or rejects it. So only the caller's process decides on retries,
+// and it knows the outcomes of all attempts.
 
 // router holds the process-wide state for routing the calls of [Group].
 type router struct {
@@ -97,20 +96,19 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	c := r.c
 	s := search{self: c.hostOpts.ID, timeout: c.timeout, heldAt: time.Now()}
 	for {
-		h, peer, err := r.next(ctx, call, &s)
+		peer, err := r.next(ctx, call, &s)
 		if err != nil {
 			return groupAnswer{}, r.fail(call, raft.NotAppended, err)
 		}
-		attempt, begun := s.attempt(call, h), time.Now()
-		answer, err := c.sendSteps(ctx, &s, h, peer, &attempt)
+		attempt, begun := s.attempt(call, peer.ID), time.Now()
+		answer, err := c.sendSteps(ctx, &s, peer, &attempt)
 		if err == nil {
 			if r.pin(call.lineage, false); !call.anyVoter() && !attempt.followers {
-				c.router.remember(call.group, h.to)
+				c.router.remember(call.group, peer.ID)
 			}
 			return answer, nil
 		}
-		leader, _ := raft.LeaderOf(err)
-		s.follow(h, leader)
+		s.hint, _ = raft.LeaderOf(err)
 		s.ended(call, err, begun, time.Now())
 		switch outcome, cause := call.judge(err); {
 		case outcome != raft.NotAppended:
@@ -121,16 +119,15 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
 		default:
-			if err := s.failed(call, h, cause, time.Now()); err != nil {
+			if err := s.failed(call, peer.ID, cause, time.Now()); err != nil {
 				return groupAnswer{}, r.fail(call, outcome, err)
 			}
 		}
 	}
 }
 
-// next returns the hop to try and the process to send to, and sets the call's group. It pauses after all replicas have
-// been tried.
-func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft.Peer, error) {
+// next returns the process to try, and sets the call's group. It pauses after all replicas have been tried.
+func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer, error) {
 	c := r.c
 	for {
 		var g directory.Group
@@ -148,17 +145,17 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft
 			}
 		}
 		if err != nil {
-			return hop{}, raft.Peer{}, err
+			return raft.Peer{}, err
 		}
 		if call.group, call.lineage = g.ID, g.Lineage(); g.Phase == directory.Deleting {
 			s.refusal = errDeleting
 		} else if g.Phase == directory.Restoring {
 			s.refusal = errRestoring
-		} else if h, peer, ok := c.choose(call, g.Replicas, s); ok {
-			return h, peer, nil
+		} else if peer, ok := c.choose(call, g.Replicas, s); ok {
+			return peer, nil
 		}
-		if err := s.endRound(c.anyOther); err != nil {
-			return hop{}, raft.Peer{}, err
+		if err := s.endRound(); err != nil {
+			return raft.Peer{}, err
 		}
 		sleep(ctx, s.pause)
 	}
@@ -171,11 +168,10 @@ var (
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
 )
 
-// choose returns the most promising hop that was not tried in this round, and the process to send to. It skips a hop if
-// that process is unreachable.
+// choose returns the most promising process that was not tried in this round. It skips unreachable processes.
 func (c *Cluster) choose(
 	call *groupCall, replicas []raft.PeerID, s *search,
-) (hop, raft.Peer, bool) {
+) (raft.Peer, bool) {
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
 		// Prefer the local replica for a query. It runs the caller's program, and a crash there affects no other
@@ -186,19 +182,19 @@ func (c *Cluster) choose(
 		}
 	}
 	for last := c.router.leader(call.group); ; {
-		h, ok := s.next(replicas, first, last)
+		id, ok := s.next(replicas, first, last)
 		if !ok {
-			return h, raft.Peer{}, false
+			return raft.Peer{}, false
 		}
-		peer, err := c.reach(cmp.Or(h.via, h.to), s.hint)
-		if err == nil {
-			return h, peer, true
+		peer, err := c.reach(id, s.hint)
+		if err == nil || c.rpc.HasDetour(peer) {
+			return peer, true
 		}
-		s.unreachable(h, err)
+		s.unreachable(id, err)
 	}
 }
 
-// reaches reports whether leader is set, and is not known to be unreachable.
+// reaches reports whether leader is set, and the direct link to it seems to work. Raft's own messages take no detour.
 func (c *Cluster) reaches(leader raft.Peer) bool {
 	if leader.ID == "" {
 		return false
@@ -209,7 +205,7 @@ func (c *Cluster) reaches(leader raft.Peer) bool {
 
 var errMissed = errors.New("its heartbeats have stopped, or it is stalled")
 
-// reach returns the address of a process, or an error if the process is unknown or unreachable.
+// reach returns the address of a process, with an error if the process is unknown or the direct link to it has failed.
 func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	to := raft.Peer{ID: id}
 	if id == c.hostOpts.ID {
@@ -229,18 +225,12 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	return to, c.rpc.Trouble(to, suspicion)
 }
 
-// send makes one attempt. The peer is the first process of the hop.
-func (c *Cluster) send(
-	ctx context.Context, h hop, peer raft.Peer, call *groupCall,
-) (groupAnswer, error) {
-	if h.to == c.hostOpts.ID {
+// send makes one attempt.
+func (c *Cluster) send(ctx context.Context, peer raft.Peer, call *groupCall) (groupAnswer, error) {
+	if peer.ID == c.hostOpts.ID {
 		return c.serveCall(ctx, call)
 	}
-	service, body := call.service(), call.encode()
-	if h.via != "" {
-		service, body = detourService, encodeDetour(h.to, body)
-	}
-	reply, err := c.rpc.Call(ctx, peer, service, body)
+	reply, err := c.rpc.Call(ctx, peer, call.service(), call.encode())
 	if err != nil {
 		return groupAnswer{}, err
 	}

@@ -30,24 +30,18 @@ const (
 	watchTimeouts = 10
 )
 
-// hop is a path to the replica on process to: direct if via is empty, and otherwise through process via.
-type hop struct{ to, via raft.PeerID }
-
 // search is the state of one call that looks for a replica to serve it. It tries the replicas in rounds.
 type search struct {
 	self    raft.PeerID
 	timeout time.Duration // the election timeout
 
-	hint    raft.Peer   // the leader that the last refusal has named
-	namedBy raft.PeerID // the process that sent hint, unless that was this process
-	helper  raft.PeerID // a process through which to try the replicas that can't be reached directly
-	refusal error       // why the last attempt failed
+	hint    raft.Peer // the leader that the last refusal has named
+	refusal error     // why the last attempt failed
 	pause   time.Duration
 	waited  time.Duration // sum of all pauses
 
 	// These fields describe the current round.
-	asked    []hop
-	answered []hop // hops on which the replica's own process answered
+	asked    []raft.PeerID
 	hopeful  bool  // a replica refused for a reason that may be temporary
 	missed   bool  // a replica could not be asked
 	mismatch error // a replica's program has an incompatible definition of the query
@@ -62,52 +56,42 @@ type search struct {
 	heldAt time.Time // when the call began, or a replica was last serving it
 }
 
-// next returns the most promising hop that was not tried in this round. It begins with the hinted leader and the
+// next returns the most promising process that was not tried in this round. It begins with the hinted leader and the
 // processes in likely. The local replica comes last, unless it is one of those.
-func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok bool) {
-	try := func(to, via raft.PeerID) bool {
-		heard := func(a hop) bool { return a.to == to }
-		if h = (hop{to, via}); to == "" || slices.Contains(s.asked, h) ||
-			via != "" && (to == via || to == s.self || slices.ContainsFunc(s.answered, heard)) {
-			return false
-		}
-		s.asked = append(s.asked, h)
-		return true
+func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.PeerID, ok bool) {
+	try := func(id raft.PeerID) bool {
+		to = id
+		return id != "" && !slices.Contains(s.asked, id)
 	}
-	straight := func(to raft.PeerID) bool { return try(to, "") }
-	if straight(s.hint.ID) || slices.ContainsFunc(likely, straight) ||
-		s.namedBy != "" && try(s.hint.ID, s.namedBy) {
-		return h, true
+	tryRemote := func(id raft.PeerID) bool { return id != s.self && try(id) }
+	if try(s.hint.ID) || slices.ContainsFunc(likely, try) || slices.ContainsFunc(replicas, tryRemote) ||
+		slices.Contains(replicas, s.self) && try(s.self) {
+		s.asked = append(s.asked, to)
+		return to, true
 	}
-	for _, id := range replicas {
-		if id != s.self && (straight(id) || s.helper != "" && try(id, s.helper)) {
-			return h, true
-		}
-	}
-	ok = slices.Contains(replicas, s.self) && straight(s.self)
-	return h, ok
+	return "", false
 }
 
-// unreachable records why nothing was sent on a hop.
-func (s *search) unreachable(h hop, err error) {
+// unreachable records why nothing was sent to a process.
+func (s *search) unreachable(to raft.PeerID, err error) {
 	s.missed = true
 	// The error of an unreachable leader says more than the other replicas' redirects to that leader, so keep it.
-	if s.refusal == nil || h == (hop{to: s.hint.ID}) {
+	if s.refusal == nil || to == s.hint.ID {
 		s.refusal = err
 	}
 }
 
-// attempt returns the call as it is sent on a hop.
-func (s *search) attempt(call *groupCall, h hop) groupCall {
+// attempt returns the call as it is sent to a process.
+func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	attempt := *call
 	s.awaits = call.poll
 	switch {
-	case !s.shaped(h.to):
+	case !s.shaped(to):
 		attempt.shape, attempt.followers = nil, false
-	case h.to == s.self && call.op == opQuery && !call.anyVoter():
+	case to == s.self && call.op == opQuery && !call.anyVoter():
 		// Wait only briefly for the local replica. If it lags, asking the leader is quicker.
 		attempt.followers, attempt.patience = true, call.patience/ownShare
-	case h.to != s.self:
+	case to != s.self:
 		attempt.once = len(call.unless) > 0 && len(call.shape) > 0
 	}
 	return attempt
@@ -120,26 +104,23 @@ func (s *search) shaped(to raft.PeerID) bool {
 
 // failed records the cause of an attempt that has had no effect. It returns the error that ends the call, or nil if the
 // call should be retried.
-func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) error {
+func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.Time) error {
 	is := func(err error) bool { return errors.Is(cause, err) }
 	answered := !is(rpc.ErrNotServed) && !is(rpc.ErrNoAnswer)
-	if answered {
-		s.answered = append(s.answered, h)
-	}
 	s.missed = s.missed || !answered
 	switch {
-	case is(rpc.ErrNoAnswer) && s.suspects(call, h.to, is(rpc.ErrInterrupted), now):
+	case is(rpc.ErrNoAnswer) && s.suspects(call, to, is(rpc.ErrInterrupted), now):
 		return fmt.Errorf("%w: the query is not passed on, because it may be what has ended the "+
 			"process that ran it: %w", raft.ErrNoLeader, cause)
-	case answered && call.op == opQuery && s.shaped(h.to) &&
+	case answered && call.op == opQuery && s.shaped(to) &&
 		(is(raft.ErrVersion) || is(errors.ErrUnsupported)):
 		if is(raft.ErrVersion) {
 			s.mismatch = cause
-		} else if !slices.Contains(s.earlier, h.to) {
-			s.earlier = append(s.earlier, h.to)
+		} else if !slices.Contains(s.earlier, to) {
+			s.earlier = append(s.earlier, to)
 		}
 		if !call.followers { // let followers serve the query from now on, and retry the replicas that refused
-			call.followers, s.hopeful, s.asked = true, false, []hop{h}
+			call.followers, s.hopeful, s.asked = true, false, []raft.PeerID{to}
 		}
 		s.refusal = cause
 		return nil
@@ -148,18 +129,8 @@ func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) erro
 	case is(context.DeadlineExceeded):
 		call.patience = min(2*call.patience, time.Hour)
 	}
-	s.hopeful = s.hopeful || answered
-	if s.refusal == nil || answered || h.via == "" {
-		s.refusal = cause
-	}
+	s.hopeful, s.refusal = s.hopeful || answered, cause
 	return nil
-}
-
-// follow records the leader that a refusal names.
-func (s *search) follow(h hop, leader raft.Peer) {
-	if s.hint, s.namedBy = leader, ""; h.via == "" && h.to != s.self {
-		s.namedBy = h.to
-	}
 }
 
 // suspects reports whether a query must fail because it may have crashed process id, which has not answered it. A
@@ -199,13 +170,7 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 
 // endRound prepares the next round, and sets the pause before it. It returns an error if no replica
 // knows the query.
-func (s *search) endRound(anyOther func() raft.PeerID) error {
-	straight := func(h hop) bool { return h.via == "" && h.to != s.self }
-	// Relay through another process if no remote replica has answered directly. Also do so after a while, because the
-	// replicas that answer may have left the group, and would never learn its leader.
-	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) || s.waited >= s.timeout/4 {
-		s.helper = anyOther()
-	}
+func (s *search) endRound() error {
 	// If the replicas that answered don't know the query, keep waiting for an unreachable replica. That replica has
 	// often just restarted with a program that knows the query.
 	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
@@ -217,7 +182,7 @@ func (s *search) endRound(anyOther func() raft.PeerID) error {
 	}
 	s.pause = min(max(2*s.pause, time.Millisecond), s.timeout/roundsPerTimeout)
 	s.waited += s.pause
-	s.asked, s.answered = s.asked[:0], s.answered[:0]
+	s.asked = s.asked[:0]
 	s.hopeful, s.missed, s.mismatch = false, false, nil
 	return nil
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -22,7 +21,8 @@ const (
 	cannotCheck
 )
 
-// world is a group on n1, n2 and n3 of five processes, with at most one link cut.
+// world is a group on n1, n2 and n3 of five processes, with at most one link cut. Calls get around that link, but
+// a replica behind it knows no leader.
 type world struct {
 	random       *rand.Rand
 	self, leader raft.PeerID
@@ -75,29 +75,25 @@ func (w *world) serve(to raft.PeerID, call *groupCall) (leader raft.PeerID, err 
 // do is route.do without a network.
 func (w *world) do(t *testing.T, call *groupCall) error {
 	s, last := search{self: w.self, timeout: time.Second}, w.anyProcess()
-	var round []hop
+	var round []raft.PeerID
 	for s.waited < time.Minute {
-		h, ok := s.next(worldReplicas, last)
+		to, ok := s.next(worldReplicas, last)
 		if !ok {
-			if err := s.endRound(w.anyProcess); err != nil {
+			if err := s.endRound(); err != nil {
 				return err
 			}
 			round = nil
 			continue
 		}
-		round = append(round, h)
+		round = append(round, to)
 		require.Less(t, len(round), 20, "the round does not end")
-		if cmp.Or(h.via, h.to) == w.cut || h.via == w.self {
-			s.unreachable(h, rpc.ErrNotServed)
-			continue
-		}
-		attempt := s.attempt(call, h)
-		leader, err := w.serve(h.to, &attempt)
+		attempt := s.attempt(call, to)
+		leader, err := w.serve(to, &attempt)
 		if err == nil {
 			return nil
 		}
-		s.follow(h, raft.Peer{ID: leader})
-		if err := s.failed(call, h, err, time.Time{}.Add(s.waited)); err != nil {
+		s.hint = raft.Peer{ID: leader}
+		if err := s.failed(call, to, err, time.Time{}.Add(s.waited)); err != nil {
 			return err
 		}
 	}
@@ -154,8 +150,8 @@ func TestSearchDoesNotPassOnAFatalQuery(t *testing.T) {
 func TestReaderThatWaitsOutlastsCrashes(t *testing.T) {
 	s, poll := search{timeout: time.Second}, &groupCall{op: opQuery, poll: true}
 	for _, id := range worldProcesses {
-		s.attempt(poll, hop{to: id})
-		require.NoError(t, s.failed(poll, hop{to: id}, rpc.ErrInterrupted, time.Time{}))
+		s.attempt(poll, id)
+		require.NoError(t, s.failed(poll, id, rpc.ErrInterrupted, time.Time{}))
 	}
 }
 
@@ -193,11 +189,10 @@ func TestSharesLeaveRoomForAnotherGroup(t *testing.T) {
 
 func TestAMismatchIsNotFinalWhileAReplicaWasNotAsked(t *testing.T) {
 	s, call := search{self: "self", timeout: time.Second}, groupCall{op: opQuery, followers: true}
-	nobody := func() raft.PeerID { return "" }
-	require.NoError(t, s.failed(&call, hop{to: "old"}, raft.ErrVersion, time.Time{}))
-	s.unreachable(hop{to: "canary"}, rpc.ErrNotServed)
-	require.NoError(t, s.endRound(nobody))
+	require.NoError(t, s.failed(&call, "old", raft.ErrVersion, time.Time{}))
+	s.unreachable("canary", rpc.ErrNotServed)
+	require.NoError(t, s.endRound())
 
-	require.NoError(t, s.failed(&call, hop{to: "old"}, raft.ErrVersion, time.Time{}))
-	require.ErrorIs(t, s.endRound(nobody), raft.ErrVersion)
+	require.NoError(t, s.failed(&call, "old", raft.ErrVersion, time.Time{}))
+	require.ErrorIs(t, s.endRound(), raft.ErrVersion)
 }

@@ -20,17 +20,17 @@ const stepsPerTimeout = 100
 
 // sendSteps is like [Cluster.send], but repeats the two requests of a remote watch until the reply has changed.
 func (c *Cluster) sendSteps(
-	ctx context.Context, s *search, h hop, peer raft.Peer, call *groupCall,
+	ctx context.Context, s *search, peer raft.Peer, call *groupCall,
 ) (groupAnswer, error) {
 	for {
-		answer, err := c.send(ctx, h, peer, call)
+		answer, err := c.send(ctx, peer, call)
 		if err != nil || !call.once || len(answer.reply) > 0 {
 			return answer, err
 		}
 		wait := *call
 		wait.await, wait.read.AtLeast, wait.body = true, answer.index+1, nil
 		s.awaits, s.heldAt = true, time.Now()
-		if _, err := c.send(ctx, h, peer, &wait); err != nil {
+		if _, err := c.send(ctx, peer, &wait); err != nil {
 			return groupAnswer{}, err
 		}
 		s.awaits, s.heldAt = false, time.Now()

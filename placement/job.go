@@ -35,11 +35,13 @@ type job struct {
 	copying    bool            // the last action found that the new replica is still copying
 	reached    balance.CatchUp // the last progress that the new replica reported
 	progressed time.Time
+	// cutOff is true if the new replica was running at its last report, but the leader did not reach it.
+	cutOff bool
 }
 
 // attempt executes a step. If the step fails, attempt removes the learner that it has added.
 func (j *job) attempt(ctx context.Context, s Step) error {
-	j.added, j.reached = false, balance.CatchUp{}
+	j.added, j.cutOff, j.reached = false, false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
 		return errors.New(err.Error()) // drop the targetError: the copy continues, and its target is not at fault

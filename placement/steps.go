@@ -169,6 +169,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		return false, err
 	}
 	advanced := j.noteProgress(id, c)
+	j.cutOff = g.Down(id)
 	j.copying = g.Incoming() == id && !g.Down(id) && (c.Stored || !g.Broken(id))
 	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
 	if c.Total > 0 {

@@ -3,6 +3,7 @@ package placement
 import (
 	"context"
 	"errors"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -88,9 +89,22 @@ func (j *job) run(ctx context.Context) error {
 		failed := s.To
 		if tried = append(tried, failed); !j.redirect(ctx, tried) {
 			j.targets.giveUp(*s)
+			j.replaceCutOffLeader(ctx, *s)
 			return err
 		}
 		j.phase("passing over " + string(failed) + ": " + err.Error())
+	}
+}
+
+// replaceCutOffLeader transfers leadership after a cluster's repair has failed because the leader does not reach the
+// only target. The next plan can then succeed in spite of the cut link. Balancing alone is not worth a transfer.
+func (j *job) replaceCutOffLeader(ctx context.Context, s Step) {
+	if j.repair == nil || !j.cutOff {
+		return
+	}
+	if g, err := j.inspect(ctx); err == nil && (j.processes.Leaves(s.From) || g.Down(s.From)) {
+		// If the transfer fails, the next plan fails in the same way and repeats the transfer.
+		_ = j.post(ctx, g.Leader, "transfer", url.Values{}, &struct{}{})
 	}
 }
 

@@ -28,9 +28,6 @@ type Options struct {
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
-	// Answers reports whether process id can be reached through process via.
-	Answers func(ctx context.Context, id, via raft.PeerID) bool
-
 	Host    *node.Host
 	Member  func() *node.Node // the local member of the directory group; nil until it runs
 	Start   uint64            // the directory.Process.Run of this process

@@ -124,23 +124,15 @@ func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	return skips
 }
 
-// answersOthers reports whether id is reachable through one other process, which detects a single broken link.
-func (r *round) answersOthers(ctx context.Context, id raft.PeerID) bool {
-	heard := r.decision.Heard
-	other := slices.IndexFunc(heard, func(p raft.PeerID) bool { return p != r.Host.ID() })
-	return other >= 0 && r.Answers(ctx, id, heard[other])
-}
-
 // forget removes from the directory group the dead processes that no group needs. For groups missing from the survey,
-// it relies on the replica lists in the directory group. It keeps a process that another process can still reach,
-// because all processes reject the calls of a removed one.
+// it relies on the replica lists in the directory group.
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {
 	for _, id := range r.decision.Dead {
 		needed := len(processes.Remaining(id)) > 0
 		r.Read(func(s *directory.State) { needed = needed || s.Needs(id, seen) })
-		if needed || r.closing.Load() || r.answersOthers(ctx, id) {
+		if needed || r.closing.Load() {
 			continue
 		}
 		if err := r.Propose(ctx, directory.Command{Forget: id}); err != nil {

@@ -30,7 +30,28 @@ type call struct {
 // An error returned by the service keeps its text, its sentinels and the fields of its [raft.Error]. Any other error
 // wraps [ErrNotServed] or [ErrNoAnswer]. A service may wrap those two only if it forwards the request and they describe
 // the forwarded call.
+//
+// While the link to the peer is cut, the request goes through another process; see detour.go.
 func (e *Endpoint) Call(
+	ctx context.Context, to raft.Peer, service string, body []byte,
+) (reply []byte, err error) {
+	tried, _ := e.detourTo(to)
+	if tried != nil {
+		reply, err = e.callThrough(ctx, tried, to, service, body)
+	} else {
+		reply, err = e.callDirectly(ctx, to, service, body)
+	}
+	// Only a request that is known not to be served may be sent on another path.
+	if errors.Is(err, ErrNotServed) {
+		if d := e.awaitDetour(ctx, to); d != nil && d != tried {
+			return e.callThrough(ctx, d, to, service, body)
+		}
+	}
+	return reply, err
+}
+
+// callDirectly makes one attempt on the link to a peer.
+func (e *Endpoint) callDirectly(
 	ctx context.Context, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
 	switch {
@@ -71,8 +92,8 @@ func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != 
 
 var errOneWay = errors.New("it can't reach this process")
 
-// Trouble returns an error if the last attempt to reach a peer failed, or if the peer can't send its replies. It does
-// not block, but retries in the background, so that a later result is up to date.
+// Trouble returns an error if the last attempt on the direct link to a peer failed, or if the peer can't send its
+// replies. It does not block, but retries in the background, so that a later result is up to date.
 //
 // suspicion is other evidence that the peer is down, or nil. It counts as a failed attempt, unless the peer has just
 // answered.
@@ -86,14 +107,22 @@ func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 			l.ping()
 		}
 	}
-	if l == nil || l.failure == nil && !l.oneWay {
+	if l == nil {
 		return nil
 	}
-	if l.usedAt < e.now {
-		l.usedAt = e.now
+	return l.trouble()
+}
+
+// trouble returns why the link does not work, or nil. It retries a failed link at most once in a tick.
+func (l *link) trouble() error {
+	if l.failure == nil && !l.oneWay {
+		return nil
+	}
+	if l.usedAt < l.e.now {
+		l.usedAt = l.e.now
 		l.ping()
 	}
-	return callError(peer, ErrNotServed, cmp.Or(l.failure, errOneWay))
+	return callError(l.peer, ErrNotServed, cmp.Or(l.failure, errOneWay))
 }
 
 func (e *Endpoint) callSelf(

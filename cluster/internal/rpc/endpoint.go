@@ -60,6 +60,8 @@ type Options struct {
 	// Errors holds additional sentinel errors that errors.Is recognizes on the caller's side, like those of package
 	// raft. The map's keys are part of the wire format.
 	Errors map[string]error
+	// Roster lets the endpoint take detours around cut links. If it is nil, only direct links are used.
+	Roster Roster
 }
 
 // Endpoint sends and serves the requests of one process. Its methods may be called concurrently.

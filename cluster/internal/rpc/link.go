@@ -43,6 +43,13 @@ type link struct {
 	// leavingUntil is the tick until which the peer counts as stopping, after it has sent kindFarewell.
 	leavingUntil int
 
+	// detour carries the requests while the link does not work. It is nil if no detour is known.
+	detour *detour
+	// searched is closed when the running search for a detour ends. It is nil while no search is running.
+	searched chan struct{}
+	// nextSearchAt is the earliest tick at which another search for a detour may begin.
+	nextSearchAt int
+
 	stamp stamp // the stamp of the last batch, updated with the newest token
 
 	pingDue  bool // a batch must be sent, even if it is empty
@@ -372,7 +379,9 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 	l.proven, l.provenAt, l.failure = true, e.now, nil
 	l.stamp.token, _ = ack.find(kindToken)
 	_, oneWay := ack.find(kindOneWay)
-	l.oneWay = oneWay && l.heard == f.heard
+	if l.oneWay = oneWay && l.heard == f.heard; !l.oneWay {
+		l.detour = nil
+	}
 	for _, o := range f.parts {
 		if o.inFlight--; o.of != nil && o.delivered() {
 			e.abandon(o.of)

@@ -42,7 +42,11 @@ type process struct {
 }
 
 func start(t testing.TB, tr transport.Transport, id raft.PeerID, patience time.Duration) *process {
-	e, err := New(Options{Transport: tr, Cluster: "c", ID: id, Patience: patience,
+	return startWith(t, tr, id, patience, nil)
+}
+
+func startWith(t testing.TB, tr transport.Transport, id raft.PeerID, patience time.Duration, r Roster) *process {
+	e, err := New(Options{Transport: tr, Cluster: "c", ID: id, Patience: patience, Roster: r,
 		Errors: map[string]error{"own": errOwn}})
 	require.NoError(t, err)
 	p := &process{Endpoint: e, peer: raft.Peer{ID: id, Addr: tr.Addr()}}

@@ -137,12 +137,14 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
-	leaves := c[from] == nil || c[from].drainedOrRetired()
 	return c.best(g, from, filter(slices.Sorted(maps.Keys(c)), func(to raft.PeerID) bool {
 		return !slices.Contains(except, to) && c.check(g, from, to) == nil &&
-			(leaves || replicas[from] > replicas[to] || c.spreads(g, from, to))
+			(c.Leaves(from) || replicas[from] > replicas[to] || c.spreads(g, from, to))
 	}), replicas)
 }
+
+// Leaves reports whether a process must lose its replicas, regardless of the balance.
+func (c Cluster) Leaves(id raft.PeerID) bool { return c[id] == nil || c[id].drainedOrRetired() }
 
 // spreads reports whether a move takes a voter to a zone that has fewer of the group's other voters.
 func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {

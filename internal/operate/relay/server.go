@@ -89,11 +89,22 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 	}
 }
 
+// lookUp returns the open request with a random ID, or nil. It ignores the sender, because the calls of one request may
+// be forwarded by different processes.
+func (s *Server) lookUp(id uint64) *openRequest {
+	for _, requests := range s.open {
+		if r := requests[id]; r != nil {
+			return r
+		}
+	}
+	return nil
+}
+
 // find returns the request that a call belongs to. The first call of a request starts its handler.
 func (s *Server) find(from raft.PeerID, h head) (*openRequest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch r := s.open[from][h.ID]; {
+	switch r := s.lookUp(h.ID); {
 	case s.closed:
 		return nil, raft.ErrStopped
 	case r != nil:

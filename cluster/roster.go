@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// roster implements [rpc.Roster] with the local copy of the directory group's state.
+type roster struct{ *Cluster }
+
+// Peers implements [rpc.Roster].
+func (c roster) Peers() (peers []raft.Peer) {
+	c.dir.read(func(s *directory.State) {
+		for _, p := range s.Processes() {
+			peers = append(peers, p.Peer())
+		}
+	})
+	return peers
+}
+
+// Find implements [rpc.Roster].
+func (c roster) Find(id raft.PeerID) (raft.Peer, error) { return c.reach(id, raft.Peer{}) }
+
+// detourService is the service with which release 7 forwards requests. It carries only routed calls.
+const detourService = "detour"
+
+// LegacyForward implements [rpc.Roster].
+func (roster) LegacyForward(to raft.PeerID, service string, body []byte) (string, []byte, bool) {
+	switch service {
+	case groupService, watchService:
+	case rpc.PingService:
+		// No Host has the directory group, so a running process rejects this query at once.
+		body = (&groupCall{op: opQuery, group: directory.GroupID}).encode()
+	default:
+		return "", nil, false
+	}
+	return detourService, encodeDetour(to, body), true
+}
+
+// serveDetour forwards a routed call for a process of release 7.
+func (c *Cluster) serveDetour(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error) {
+	to, encoded, err := decodeDetour(body)
+	var call groupCall
+	if err == nil {
+		call, err = decodeCall(encoded)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("through process %s: %w: %v", c.hostOpts.ID, rpc.ErrNotServed, err)
+	}
+	return c.rpc.Forward(ctx, from, to, call.service(), encoded)
+}
