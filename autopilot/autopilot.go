@@ -294,6 +294,11 @@ func (p *Pilot) steer(ctx context.Context) {
 	for i := range g.Members {
 		if m := &g.Members[i]; bridge.Drained(&p.drainsHandle, m.ID) {
 			m.Ineligible, m.Rank = true, math.MaxInt32
+			if m.AilingFor > 0 {
+				// The member is to lose its vote anyway, so don't wait for it to recover. In a crash loop it would be
+				// neither unhealthy nor stable for long enough.
+				m.AilingFor = max(m.AilingFor, p.policy.UnfitAfter)
+			}
 		}
 	}
 	step := p.policy.Plan(&g)

@@ -29,7 +29,9 @@ func (c *Cluster) startRepair() error {
 	c.repairLoop.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)
 	c.spawn(c.keepNotice)
-	bridge.SetDrained(c.pilot, c.drained)
+	bridge.SetDrained(c.pilot, func(id raft.PeerID) bool {
+		return c.drained(id) || slices.Contains(c.repairLoop.Status().Crashing, id)
+	})
 	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.repairLoop.Run(ctx) })
 	return nil
 }

@@ -252,3 +252,44 @@ func TestLeadersStayOffAProcessUntilItIsUndrained(t *testing.T) {
 		w.awaitOrder(w.ids()...)
 	})
 }
+
+func TestAProcessThatRestartsQuicklyIsNamedAndReplaced(t *testing.T) {
+	slow.Test(t)
+	for _, down := range []time.Duration{0, 3 * time.Second} {
+		bubble.Run(t, down.String(), func(t *testing.T) {
+			w := newWard(t, 3, 4)
+			w.write()
+			w.start("n4")
+			w.start("n5")
+			for range 8 {
+				w.kill("n3")
+				time.Sleep(down)
+				w.start("n3")
+				time.Sleep(deadAfter / 2)
+			}
+			v := w.verdictAt("n1")
+			require.Contains(t, findingKinds(slices.Concat(v.Problems, v.Warnings)), "n3:crashing")
+			require.Zero(t, w.votes("n3"))
+			require.Empty(t, w.status().Waiting)
+			for _, id := range w.others("n3") {
+				require.Equal(t, 3, w.votes(id), id)
+			}
+			w.awaitOrder(w.ids()...)
+			w.write()
+		})
+	}
+}
+
+func TestAStuckDrainMovesTheLeaders(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 6)
+		w.setState("n3", notice.Drained)
+		w.awaitObstacle("Add a process")
+		for n := range w.up["n3"].host.Groups() {
+			require.NotEqual(t, node.Leader, n.Status().Role)
+		}
+		require.Equal(t, 6, w.votes("n3"))
+	})
+}

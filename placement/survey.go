@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -84,6 +85,9 @@ func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, err
 	}
 	notices := s.processes.Notices()
 	if s.repair != nil {
+		for id, p := range s.processes {
+			p.Crashing = slices.Contains(s.repair.Crashing, id)
+		}
 		notices.Processes = nil
 		for _, id := range s.repair.Drained {
 			notices.Processes = append(notices.Processes, notice.Process{ID: id, State: notice.Drained})

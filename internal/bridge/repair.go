@@ -10,6 +10,8 @@ type Repair struct {
 	// Drained lists the drained processes. It replaces the Hosts' drain records, which the run neither reads nor
 	// propagates.
 	Drained []raft.PeerID
+	// Crashing lists the processes that are in a crash loop.
+	Crashing []raft.PeerID
 }
 
 // Repairs holds a [Repair]. placement.Cluster embeds it, and it has no exported method.

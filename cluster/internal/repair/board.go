@@ -39,12 +39,18 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 	b.mu.Lock()
 	before := b.Status
 	b.Active, b.Paused, b.Partitioned, b.Waiting = true, listed.paused, d.Partitioned, d.Waiting
-	b.Silent, b.Dead = silent, d.Dead
+	b.Silent, b.Dead, b.Crashing = silent, d.Dead, d.Crashing
 	b.mu.Unlock()
 
 	for _, id := range d.Dead {
 		if !slices.Contains(before.Dead, id) {
 			m.Logger.Warn("cluster: a process has stayed silent, and is taken for dead",
+				"process", string(id), "for", m.DeadAfter)
+		}
+	}
+	for _, id := range d.Crashing {
+		if !slices.Contains(before.Crashing, id) {
+			m.Logger.Warn("cluster: a process keeps crashing, and is to lose its replicas",
 				"process", string(id), "for", m.DeadAfter)
 		}
 	}

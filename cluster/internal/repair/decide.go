@@ -14,7 +14,7 @@ type Policy struct {
 	// DeadAfter is how long a process may be away before its replicas are replaced.
 	DeadAfter time.Duration
 	// SteadyAfter is how long all processes must have been answering before the cluster is rebalanced. It keeps a
-	// rolling restart or a crash loop from causing moves.
+	// rolling restart from causing moves.
 	SteadyAfter time.Duration
 }
 
@@ -24,6 +24,9 @@ type Decision struct {
 	Drained   []raft.PeerID
 	Dead      []raft.PeerID
 	NoLeaders []raft.PeerID
+	// Crashing lists the processes that have been in a crash loop for DeadAfter, whether or not they answer now. They
+	// are not in Dead, because a process that is forgotten would join again without a record of its crashes.
+	Crashing []raft.PeerID
 
 	Repair      bool // groups may be changed
 	Even        bool // groups may also be changed just to rebalance
@@ -47,6 +50,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			d.Heard = append(d.Heard, q.ID)
 		}
 		switch {
+		case q.loops(p.DeadAfter) && q.Away >= p.DeadAfter:
+			d.Crashing = append(d.Crashing, q.ID)
 		case !q.Heard && q.Away >= p.DeadAfter:
 			d.Dead = append(d.Dead, q.ID)
 		case q.Drained: // nothing waits for a drained process
@@ -56,7 +61,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			unsteady = append(unsteady, q.ID)
 		}
 	}
-	partition := suspectPartition(processes)
+	partition := suspectPartition(processes, p.SteadyAfter)
 	switch d.Partitioned = partition != ""; {
 	case paused:
 		d.Waiting = "mending is paused"
@@ -69,8 +74,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			list(silent), p.DeadAfter)
 	case len(unsteady) > 0:
 		d.Repair = true
-		d.Waiting = fmt.Sprintf("nothing is evened out until every process has answered for %v",
-			p.SteadyAfter)
+		d.Waiting = fmt.Sprintf("nothing is evened out until every process has answered for %v; waiting for %s",
+			p.SteadyAfter, list(unsteady))
 	default:
 		d.Repair, d.Even = true, true
 	}
@@ -81,21 +86,23 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 func (d Decision) Same(other Decision) bool {
 	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
 		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead) &&
-		slices.Equal(d.NoLeaders, other.NoLeaders)
+		slices.Equal(d.NoLeaders, other.NoLeaders) && slices.Equal(d.Crashing, other.Crashing)
 }
 
 // suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". It
 // suspects a partition if at least two processes are silent, and they make up a whole zone or a third of the cluster.
-// Drained processes don't count, so an operator can let repair continue by draining the silent ones.
-func suspectPartition(processes []Process) string {
+// Drained processes don't count, so an operator can let repair continue by draining the silent ones. A process in a
+// crash loop counts as silent only after the time grace, because a partition causes no restarts.
+func suspectPartition(processes []Process, grace time.Duration) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}
 	for _, p := range processes {
-		if heard[p.Zone] = heard[p.Zone] || p.Heard; p.Drained {
+		present := p.Heard || p.loops(grace)
+		if heard[p.Zone] = heard[p.Zone] || present; p.Drained {
 			continue
 		}
 		total++
-		if size[p.Zone]++; !p.Heard {
+		if size[p.Zone]++; !present {
 			silent = append(silent, p.ID)
 		}
 	}

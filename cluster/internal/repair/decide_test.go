@@ -149,3 +149,47 @@ func TestPace(t *testing.T) {
 	require.True(t, p.Begin(Situation{Decision: Decision{Dead: []raft.PeerID{"n1"}}}),
 		"a new decision does not wait")
 }
+
+// afterRun is like after, but n2 has the given run ID.
+func afterRun(w *Watch, seconds int, picture string, run uint64) Decision {
+	w.Interval, w.SteadyAfter = time.Second, policy.SteadyAfter
+	processes := look(picture)
+	processes[1].Pulse.Run = run
+	for range seconds + 1 {
+		w.See(processes)
+	}
+	return policy.Decide(processes, false)
+}
+
+func TestCrashLoopBetweenPolls(t *testing.T) {
+	w := &Watch{}
+	afterRun(w, 5, "o o o", 1)
+	for run := range uint64(5) {
+		d := afterRun(w, 1, "o o o", 2+run)
+		require.Empty(t, d.Crashing)
+		require.Contains(t, d.Waiting, "waiting for n2")
+	}
+	d := afterRun(w, 1, "o o o", 7)
+	require.Equal(t, []raft.PeerID{"n2"}, d.Crashing)
+	require.True(t, d.Even)
+	require.Empty(t, afterRun(w, 1, "o o o", 7).Crashing, "it is steady again")
+}
+
+func TestOneSlowRestartIsNoCrashLoop(t *testing.T) {
+	w := &Watch{}
+	afterRun(w, 5, "o o o", 1)
+	after(w, 9, "o x o")
+	require.Empty(t, afterRun(w, 2, "o o o", 2).Crashing)
+}
+
+func TestCrashLoopAndDeathAreNoPartition(t *testing.T) {
+	w := &Watch{}
+	var d Decision
+	for run := range uint64(10) {
+		afterRun(w, 0, "oo ox o", 1+run)
+		d = after(w, 1, "ox ox o")
+	}
+	require.True(t, d.Repair)
+	require.Equal(t, []raft.PeerID{"n2"}, d.Crashing)
+	require.Equal(t, []raft.PeerID{"n4"}, d.Dead)
+}

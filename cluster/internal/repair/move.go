@@ -18,7 +18,8 @@ import (
 func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
 		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
-	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, Drained: r.decision.Drained})
+	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, Drained: r.decision.Drained,
+		Crashing: r.decision.Crashing})
 	if p.Repairs {
 		mover.Parallel = parallelRepairs
 	}

@@ -16,6 +16,8 @@ type Status struct {
 	Waiting string        `json:"waiting,omitempty"`
 	Silent  []raft.PeerID `json:"silent,omitempty"` // includes the dead processes
 	Dead    []raft.PeerID `json:"dead,omitempty"`
+	// Crashing lists the processes that have been in a crash loop for DeadAfter.
+	Crashing []raft.PeerID `json:"crashing,omitempty"`
 
 	Moves   []Move `json:"moves,omitempty"`   // steps in progress, sorted by group
 	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended

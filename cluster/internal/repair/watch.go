@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -35,6 +36,19 @@ type Process struct {
 	// Away is how long the process has been unreliable. It keeps growing until the process has answered for
 	// Watch.SteadyAfter, because a process in a crash loop is as useless as a silent one.
 	Away time.Duration
+
+	// restarts counts the new runs of the process since it last answered for Watch.SteadyAfter.
+	restarts int
+	// lastRun is the Run of the last pulse that the process has sent. It is 0 until the first pulse.
+	lastRun uint64
+}
+
+// loopRestarts is the number of restarts that make a crash loop. An upgrade and its rollback take only two.
+const loopRestarts = 3
+
+// loops reports whether the process keeps restarting, and has last started or stopped within the given time.
+func (p Process) loops(within time.Duration) bool {
+	return p.restarts >= loopRestarts && p.For < within
 }
 
 // Watch measures how long processes have been answering or silent. It counts polls instead of reading a clock, so that
@@ -52,21 +66,34 @@ type Watch struct {
 // Away stays 0 while a network partition is suspected. Otherwise, when a zone comes back, the last of its processes to
 // answer would be declared dead at once.
 func (w *Watch) See(processes []Process) {
-	partition, now := suspectPartition(processes) != "", map[raft.PeerID]Process{}
+	for i := range processes {
+		w.countRuns(&processes[i])
+	}
+	partition, now := suspectPartition(processes, w.SteadyAfter) != "", map[raft.PeerID]Process{}
 	for i := range processes {
 		p := &processes[i]
 		before, seen := w.before[p.ID]
-		p.For, p.Away = 0, 0
-		if seen && p.Heard == before.Heard && p.Pulse.Run == before.Pulse.Run {
-			p.For = before.For + w.Interval
-		}
-		if seen && !partition && (before.Away > 0 || !before.Heard) &&
-			!(p.Heard && p.For >= w.SteadyAfter) {
+		p.Away = 0
+		if p.Heard && p.For >= w.SteadyAfter {
+			p.restarts = 0
+		} else if seen && !partition && (before.Away > 0 || !before.Heard || before.restarts > 0) {
 			p.Away = before.Away + w.Interval
 		}
 		now[p.ID] = *p
 	}
 	w.before = now
+}
+
+// countRuns sets For, restarts and lastRun. A process may restart between two polls, without missing either.
+func (w *Watch) countRuns(p *Process) {
+	before, seen := w.before[p.ID]
+	p.For, p.restarts, p.lastRun = 0, before.restarts, cmp.Or(p.Pulse.Run, before.lastRun)
+	if before.lastRun != 0 && p.lastRun != before.lastRun {
+		p.restarts++
+	}
+	if seen && p.Heard == before.Heard && p.Pulse.Run == before.Pulse.Run {
+		p.For = before.For + w.Interval
+	}
 }
 
 // Outages maps each voter that was unusable in the last survey to the time since which it has been unusable.

@@ -37,6 +37,8 @@ type Process struct {
 	State notice.State `json:"-"`
 	// Version is the version of the process's program, or nil if it is unknown.
 	Version *uint32 `json:"-"`
+	// Crashing is true if the process is in a crash loop. It gets no replicas, and its voters don't count as working.
+	Crashing bool `json:"-"`
 }
 
 // drainedOrRetired reports whether an operator has said that the process takes no replicas.
@@ -259,6 +261,7 @@ var (
 	errDrained   = errors.New("the target is drained, until a rebalance names it")
 	errUndrain   = errors.New("the target is drained, until raftctl undrain") // replaces errDrained in a self-repairing cluster
 	errRetired   = errors.New("the target is retired")
+	errCrashing  = errors.New("the target keeps crashing")
 	errTooOld    = errors.New("the target's program is older than the group's version: upgrade it")
 	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
 	errZone      = errors.New("the move would put more of the voters into one zone")
@@ -276,7 +279,8 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	switch err := c.checkTarget(g, to); {
 	case err != nil:
 		return err
-	case source.Learner, g.Down(from): // no working voter is moved, so any zone is acceptable
+	case source.Learner, g.Down(from), c[from] != nil && c[from].Crashing:
+		// No working voter is moved, so any zone is acceptable.
 	case c[from] != nil && c[from].Zone == c[to].Zone:
 	case c.guessesZone(g, to, from):
 		return errNoZone
@@ -316,6 +320,8 @@ func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 		return errDrained
 	case c[to].State == notice.Retired:
 		return errRetired
+	case c[to].Crashing:
+		return errCrashing
 	case c[to].Version != nil && *c[to].Version < g.Version:
 		return errTooOld
 	case g.Recovered() && to != g.Incoming() && g.otherSide(c[to].view(g.ID)):

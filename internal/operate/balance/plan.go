@@ -175,7 +175,8 @@ type planner struct {
 	// plain Hosts.
 	inCluster bool
 
-	noLeaders []raft.PeerID // see Goal.NoLeaders
+	// noLeaders has the processes of Goal.NoLeaders, and those that are to lose their replicas.
+	noLeaders []raft.PeerID
 }
 
 func (c Cluster) newPlanner() *planner {

@@ -2,6 +2,7 @@ package balance
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,8 @@ type Goal struct {
 	States map[raft.PeerID]notice.State
 	// Dead processes lose their replicas too, but only in groups whose leader also finds them down.
 	Dead []raft.PeerID
+	// Crashing processes lose their leaders and their replicas, even while they answer.
+	Crashing []raft.PeerID
 	// Unusable voters are replaced, see [Cluster.Unusable].
 	Unusable map[Voter]bool
 	// NoLeaders lists the processes that should lead a group only if no other voter can.
@@ -32,29 +35,50 @@ type Voter struct {
 	ID    raft.PeerID
 }
 
+// These are the degrees of urgency of a group's steps. All other steps have the urgency 0.
+const (
+	handsOver = 1 + iota
+	missesVoter
+)
+
+var errCrashesMost = errors.New("at least half of its voters are on processes that keep crashing. It is not " +
+	"moved, because it may be the cause: see their logs, and drain them if it is not")
+
+// mayCauseCrashes reports whether several of a group's voters, and at least half of them, are on crashing processes.
+// Moving such a group could crash one process after another.
+func (goal Goal) mayCauseCrashes(g *group) bool {
+	crashing := filter(g.Voters(), func(m Member) bool { return slices.Contains(goal.Crashing, m.ID) })
+	return len(crashing) > 1 && 2*len(crashing) >= len(g.Voters())
+}
+
 // Repair plans the next round of work towards a goal. A group loses at most one replica in a round,
 // and nothing is evened out while a group is being repaired, so plan again until nothing is left.
-// The groups that miss a voter come first.
+// The groups that miss a voter come first, and then those whose leader must hand over.
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
-	p.inCluster, p.noLeaders = true, goal.NoLeaders
-	p.followDrains(goal)
+	p.followGoal(goal)
+	p.inCluster, p.noLeaders = true, slices.Concat(goal.NoLeaders, filter(p.ids, p.Leaves))
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	p.trustAddresses()
 	var whole []*group
-	even, weakened := goal.Even, map[*group]int{}
+	even, urgency := goal.Even, map[*group]int{}
 	for _, g := range p.groups {
 		from := p.nextToRemove(g, goal)
 		refill := g.membersKnown() && len(p.missing(g)) > 0
 		if refill || from != "" && g.unusable(from) {
-			weakened[g] = 1
+			urgency[g] = missesVoter
 		}
 		switch {
 		case len(p.changeable([]*group{g}, from)) == 0:
+		case goal.mayCauseCrashes(g) && from == "":
+			g.skipped = errCrashesMost
+		case urgency[g] == 0 && p.shouldTransfer(g) && (from == g.Leader || g.CheckHealth(g.Leader) == nil):
+			// A transfer is quick and needs no free process, so it does not wait for a move. The next round plans that.
+			urgency[g], even, whole = handsOver, false, append(whole, g)
 		case from != "":
 			p.replace(g, from, goal.Unusable[Voter{g.ID, from}])
 		case len(g.Voters()) < goal.Voters[g.ID]:
-			weakened[g] = 1
+			urgency[g] = missesVoter
 			p.grow(g, goal.Voters[g.ID])
 		default:
 			whole = append(whole, g)
@@ -72,17 +96,18 @@ func (c Cluster) Repair(goal Goal) Plan {
 		p.readdress(g)
 		p.planCleanup(g, "")
 	}
-	slices.SortStableFunc(p.groups, func(a, b *group) int { return weakened[b] - weakened[a] })
+	slices.SortStableFunc(p.groups, func(a, b *group) int { return urgency[b] - urgency[a] })
 	plan := p.plan()
 	plan.Repairs = slices.ContainsFunc(p.groups,
-		func(g *group) bool { return weakened[g] > 0 && len(g.steps) > 0 })
+		func(g *group) bool { return urgency[g] == missesVoter && len(g.steps) > 0 })
 	return plan
 }
 
-// followDrains sets each process's drain state from the goal, overriding the drain records.
-func (p *planner) followDrains(goal Goal) {
+// followGoal sets each process's state from the goal, overriding the drain records.
+func (p *planner) followGoal(goal Goal) {
 	for _, id := range p.ids {
 		own := *p.Cluster[id]
+		own.Crashing = slices.Contains(goal.Crashing, id)
 		own.State, p.Cluster[id] = cmp.Or(goal.States[id], notice.Active), &own
 	}
 }
@@ -102,6 +127,7 @@ func (p *planner) trustAddresses() {
 func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	for _, m := range g.Members {
 		_, closed := goal.States[m.ID]
+		closed = closed || slices.Contains(goal.Crashing, m.ID) && !goal.mayCauseCrashes(g)
 		switch {
 		case m.Incoming():
 		case goal.Unusable[Voter{g.ID, m.ID}],

@@ -157,3 +157,18 @@ func TestRepairKeepsLeadersOffAProcess(t *testing.T) {
 		require.Empty(t, w.cluster().Repair(goal).Steps, "somebody has to lead")
 	}
 }
+
+func TestRepairDoesNotSpreadAGroupThatMayCauseCrashes(t *testing.T) {
+	w, _ := withDeadProcess(1)
+	goal := w.goal(3)
+	goal.Crashing = []raft.PeerID{"n0", "n3"}
+	steps := w.cluster().Repair(goal).Steps
+	require.Len(t, steps, 1)
+	require.Equal(t, raft.PeerID("n0"), steps[0].From)
+	require.NotContains(t, goal.Crashing, steps[0].To)
+
+	goal.Crashing = []raft.PeerID{"n0", "n1"}
+	plan := w.cluster().Repair(goal)
+	require.Empty(t, plan.Steps)
+	require.Equal(t, []Skip{{"g0", errCrashesMost.Error()}}, plan.Skipped)
+}

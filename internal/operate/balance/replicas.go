@@ -144,7 +144,9 @@ func (c Cluster) Substitute(
 }
 
 // Leaves reports whether a process must lose its replicas, regardless of the balance.
-func (c Cluster) Leaves(id raft.PeerID) bool { return c[id] == nil || c[id].drainedOrRetired() }
+func (c Cluster) Leaves(id raft.PeerID) bool {
+	return c[id] == nil || c[id].drainedOrRetired() || c[id].Crashing
+}
 
 // spreads reports whether a move takes a voter to a zone that has fewer of the group's other voters.
 func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {

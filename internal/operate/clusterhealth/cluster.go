@@ -85,6 +85,8 @@ type Intent struct {
 type RepairStatus struct {
 	adminjson.Repair
 	Dead []raft.PeerID `json:"dead,omitempty"`
+	// Crashing lists the processes that are in a crash loop. Release 7 does not send it.
+	Crashing []raft.PeerID `json:"crashing,omitempty"`
 	// Partitioned is true if so many processes are silent that repair has stopped.
 	Partitioned bool `json:"blind,omitempty"`
 }

@@ -21,6 +21,7 @@ const (
 	kindFewVoters = "few-voters"
 	kindOneZone   = "one-zone"
 	kindSettings  = "settings"
+	kindCrashing  = "crashing"
 	kindRetired   = "retired"
 )
 
@@ -193,7 +194,11 @@ func (j *viewBuilder) judgeProcesses() {
 				j.Replicas)
 		}
 		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)
-		switch {
+		switch crashing := slices.Contains(j.status.Crashing, p.ID); {
+		case crashing && needed:
+			j.problem(p.ID, kindCrashing, "keeps crashing, and is to be replaced: see its log")
+		case crashing:
+			j.warn(p.ID, kindCrashing, "keeps crashing, and gets no replicas: see its log")
 		case p.State == adminjson.Up && p.Retired && !needed:
 			j.warn(p.ID, kindRetired, "is retired, and still runs: stop it. To use it again, start it "+
 				"with an empty directory")
