@@ -61,6 +61,10 @@ var caught = map[string]catch{
 	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
 	"a process that misses the leader stays out":     {"cluster", "every machine serves", 1},
 
+	"repair loop: polls take no detour":     {"cluster", "repair crosses a cut", 1},
+	"repair loop: restarts are not counted": {"cluster", "a crash loop is replaced", 1},
+	"repair loop: a crashing voter stays":   {"cluster", "a crash loop is replaced", 1},
+
 	"side effects: a held group acts":           {"cluster", "held does nothing", 1},
 	"side effects: a snapshot forgets the hold": {"cluster", "held does nothing", 1},
 	"side effects: a restore keeps the history": {"cluster", "history is told", 1},
@@ -103,6 +107,9 @@ var aimed = map[string]string{
 	"the probe counts only the stored replicas":      "replace all by the probe",
 	"a copy comes only from the directory's leader":  "cut one link",
 	"a process that misses the leader stays out":     "cut one link",
+	"repair loop: polls take no detour":              "add a machine,restart a machine",
+	"repair loop: restarts are not counted":          "crash in a loop",
+	"repair loop: a crashing voter stays":            "crash in a loop",
 	"a cursor outlasts a restore":                    "restore a backup",
 	"side effects: a held group acts":                "restore a backup",
 	"side effects: a snapshot forgets the hold":      "restore a backup",
@@ -210,6 +217,13 @@ var historyMutants = []mutant{
 		{"own.Run != c.run || !c.trusted()", "own.Run != c.run"}}},
 	{"a process that misses the leader stays out", "cluster/sync.go", [][2]string{
 		{"own.Run != c.run || !c.trusted()", "own.Run != c.run && false"}}},
+
+	{"repair loop: polls take no detour", "cluster/internal/repair/repair.go", [][2]string{
+		{"seen.Heard = err == nil &&", "seen.Heard = err == nil && !m.Endpoint.Silent(p.Peer()) &&"}}},
+	{"repair loop: restarts are not counted", "cluster/internal/repair/watch.go", [][2]string{
+		{"p.restarts++", ""}}},
+	{"repair loop: a crashing voter stays", "cluster/internal/repair/round.go", [][2]string{
+		{"Crashing: r.decision.Crashing, ", ""}}},
 
 	{"side effects: a held group acts", "typed/snapshot.go", [][2]string{
 		{"m.setHeld(flags&flagHeld != 0)", "m.setHeld(false)"}}},

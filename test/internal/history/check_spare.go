@@ -84,7 +84,7 @@ func (r *run) isCutFrom(m *machine, voters []raft.Peer) bool {
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
 	flawed := func(q raft.Peer) bool { return len(r.between(m, r.machine(q.ID))) > 0 }
-	return m.up && !m.cut && !slices.ContainsFunc(c.Voters, flawed) &&
+	return m.up && !m.cut && !slices.ContainsFunc(c.Voters, flawed) && !(r.Directed && m.keepsCrashing(since)) &&
 		!r.Excuse(checkers.LateVerdict, !m.changed.Before(since)) &&
 		m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
 		s != nil && s.of == g && s.started.Before(since) && n != nil && n.Err() == nil

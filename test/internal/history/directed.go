@@ -37,6 +37,8 @@ type Directed interface {
 	Release(ctx context.Context, via raft.PeerID, name raft.GroupID) error
 	// Ready returns the answer of a machine's readiness probe.
 	Ready(raft.PeerID) bool
+	// Crashing returns the machines that the health verdict reports as being in a crash loop.
+	Crashing(via raft.PeerID) []raft.PeerID
 
 	// Recover forces a recovery on the halted survivors, without any other machine, as the runbook says. It returns
 	// the IDs of the groups that it has recovered.

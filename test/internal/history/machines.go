@@ -49,6 +49,9 @@ func (r *run) address(d dice) string {
 }
 
 func (r *run) markChanged(m *machine) {
+	if !m.troubled && time.Since(m.changed) > DeadAfter+verdictDelay {
+		m.restarts = 0
+	}
 	m.troubled = !m.up || m.cut || r.badLinks
 	m.changed, r.disturbed = time.Now(), time.Now()
 }
@@ -75,6 +78,7 @@ func (r *run) halt(m *machine, graceful bool) {
 	r.logf("%s %s", map[bool]string{true: "stop", false: "kill"}[graceful], m.ID)
 	m.up = false
 	r.markChanged(m)
+	m.restarts++
 	r.unlocked(func() { r.system.Halt(m.ID, graceful) })
 	r.setCut(m, false)
 	maps.DeleteFunc(r.states, func(at replica, _ *state) bool { return at.id == m.ID })

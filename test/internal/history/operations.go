@@ -59,6 +59,7 @@ var operations = []operation{
 	{"upgrade all by the probe", 0, 0, 1, (*run).upgradeByProbe},
 	{"lose a majority", 0, 0, 4, (*run).loseMajority},
 	{"lose the directory", 0, 0, 2, (*run).loseDirectory},
+	{"crash in a loop", 0, 0, 1, (*run).crashLoop},
 }
 
 const (

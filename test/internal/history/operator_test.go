@@ -85,6 +85,19 @@ func (s *processes) Ready(id raft.PeerID) bool {
 	}) == nil
 }
 
+func (s *processes) Crashing(via raft.PeerID) (ids []raft.PeerID) {
+	_ = s.call(context.Background(), via, func(ctx context.Context, p *process) error {
+		h, err := p.Health(ctx)
+		for _, f := range slices.Concat(h.Problems, h.Warnings) {
+			if f.Kind == "crashing" {
+				ids = append(ids, f.Member)
+			}
+		}
+		return err
+	})
+	return ids
+}
+
 // Obstacle is only for the report of a failure.
 func (s *processes) Obstacle(id raft.PeerID) (text string) {
 	_ = s.call(context.Background(), id, func(ctx context.Context, p *process) error {

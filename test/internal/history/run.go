@@ -111,6 +111,8 @@ type machine struct {
 	wiped bool
 	// changed is when the machine last booted, halted, was cut off or was reconnected.
 	changed time.Time
+	// restarts counts the halts since the machine last ran undisturbed for long enough to count as steady.
+	restarts int
 
 	frozenUntil time.Time
 	// troubled is true if the machine is down, or its links may have faults.
@@ -200,6 +202,9 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 			r.bringBack(own)
 		}
 		r.retryFailedCommands(own)
+	}
+	if r.Directed && len(r.Failures) == 0 {
+		r.checkRepairCrossesACut(newDice(seed, 4<<32))
 	}
 	return r.finish(stopWriting)
 }

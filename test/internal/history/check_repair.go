@@ -1,0 +1,118 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// repairCrossesACut requires that a [Directed] system replaces the lost voters of its groups while one link stays cut,
+// provided that each group has a majority without that link.
+const repairCrossesACut = "repair crosses a cut"
+
+// checkRepairCrossesACut begins the liveness phase. It ends all faults but a cut link, which usually leads to the
+// directory group's leader. If no voter is lost, it often destroys a machine, so that there is something to repair.
+func (r *run) checkRepairCrossesACut(d dice) {
+	r.endFaults()
+	silent := func() []*machine {
+		return filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
+	}
+	needsOperator := len(r.commandsToRetry) > 0 || r.likePartition(silent())
+	if needsOperator && !r.settle() {
+		return
+	}
+	lost := func(m *machine) bool { return m.gone && r.votes(m) }
+	repaired := func() bool { r.observe(); return !slices.ContainsFunc(r.machines, lost) }
+	if m := pick(d, filter(r.machines, (*machine).serves)); repaired() && d.oneIn(2) &&
+		!r.likePartition(append(silent(), m)) && r.awaitSafeToLose(m) {
+		r.decommission(m, false)
+		r.add(m.Zone, d)
+	}
+	r.pause(d.upTo(verdictDelay / 2))
+	if !r.cutDispensableLink(d) {
+		return
+	}
+	if r.Counts["cuts in the liveness phase"]++; !repaired() {
+		r.Counts["repairs across a cut"]++
+	}
+	if !r.await(mendingLimit, repaired) {
+		r.failf(repairCrossesACut, "with one link cut, the lost machines %v still vote after %v",
+			ids(filter(r.machines, lost)), mendingLimit)
+		r.describe()
+		return
+	}
+	r.checkServed(filter(r.machines, (*machine).serves))
+}
+
+// cutDispensableLink cuts a link that no group needs for its majority, and reports whether it has found such a link.
+func (r *run) cutDispensableLink(d dice) bool {
+	r.observe()
+	a, both := r.leaderOf(r.directory), d.oneIn(2)
+	if a == nil || d.oneIn(4) {
+		a = r.anywhere(d)
+	}
+	b := pick(d, filter(r.machines, func(b *machine) bool {
+		needsLink := func(g *group) bool {
+			return !r.keepsMajority(g, true, []*machine{a}) && !r.keepsMajority(g, true, []*machine{b})
+		}
+		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(r.live()), needsLink)
+	}))
+	if b == nil {
+		return false
+	}
+	if d.oneIn(2) {
+		a, b = b, a
+	}
+	r.cutLinks(d, func(from, to *machine) bool { return from == a && to == b || both && from == b && to == a })
+	return true
+}
+
+// votes reports whether a machine is a voter of any group but the directory group.
+func (r *run) votes(m *machine) bool {
+	return slices.ContainsFunc(r.live(), func(g *group) bool { return g.conf.IsVoter(m.ID) })
+}
+
+// crashLoopsEnd requires that a [Directed] system replaces the voters of a machine that keeps crashing, however quickly
+// the machine restarts, and that its verdict names the machine.
+const crashLoopsEnd = "a crash loop is replaced"
+
+// crashLoop kills and restarts a voter every few seconds, until the system has replaced and reported it.
+func (r *run) crashLoop(d dice) bool {
+	if !r.settle() {
+		return false
+	}
+	_, m := r.pickTarget(d)
+	if m == nil {
+		return false
+	}
+	// Each group gets a machine to move to. A new machine has the newest program, and no replica.
+	if len(filter(r.machines, (*machine).serves)) <= r.Voters || r.upgrading() {
+		r.add(pick(d, zones), d)
+	}
+	down := pick(d, []time.Duration{0, 0, d.upTo(4 * time.Second)})
+	var named []raft.PeerID
+	for end := time.Now().Add(mendingLimit); time.Now().Before(end); {
+		r.halt(m, false)
+		r.pause(down)
+		r.boot(m)
+		r.pause(2*time.Second + d.upTo(DeadAfter/2))
+		if r.observe(); r.votes(m) {
+			continue
+		}
+		via := r.anywhere(d)
+		if r.unlocked(func() { named = r.directed.Crashing(via.ID) }); slices.Contains(named, m.ID) {
+			return true
+		}
+	}
+	r.failf(crashLoopsEnd, "%s has crashed for %v; it still votes: %t; the verdict names %v", m.ID, mendingLimit,
+		r.votes(m), named)
+	r.describe()
+	return true
+}
+
+// keepsCrashing reports whether a machine was in a crash loop at the given time or later. As in the manual, that means
+// three restarts, with no DeadAfter of undisturbed running between them or after them.
+func (m *machine) keepsCrashing(since time.Time) bool {
+	return m.restarts >= 3 && m.changed.Add(DeadAfter).After(since)
+}
