@@ -326,7 +326,7 @@ func TestProcessThatOnlyTheLeaderMissesKeepsItsReplicas(t *testing.T) {
 		w.net.SetLink(rigAddr(leader), rigAddr(victim), transport.Link{Cut: true})
 		layout := w.layout()
 		time.Sleep(4 * deadAfter)
-		require.Equal(t, []raft.PeerID{victim}, w.status().Dead)
+		require.Empty(t, w.status().Silent)
 		require.Equal(t, layout, w.layout())
 	})
 }

@@ -24,9 +24,11 @@ type Decision struct {
 	Drained   []raft.PeerID
 	Dead      []raft.PeerID
 	NoLeaders []raft.PeerID
-	// Crashing lists the processes that have been in a crash loop for DeadAfter, whether or not they answer now. They
-	// are not in Dead, because a process that is forgotten would join again without a record of its crashes.
+	// Crashing lists the processes that have been in a crash loop for DeadAfter, whether or not they answer now.
 	Crashing []raft.PeerID
+	// Gone lists the dead processes that have not answered once for DeadAfter. Only these may be forgotten: any other
+	// is likely to join again, and would then have no record of its crashes.
+	Gone []raft.PeerID
 
 	Repair      bool // groups may be changed
 	Even        bool // groups may also be changed just to rebalance
@@ -54,6 +56,9 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			d.Crashing = append(d.Crashing, q.ID)
 		case !q.Heard && q.Away >= p.DeadAfter:
 			d.Dead = append(d.Dead, q.ID)
+			if q.For >= p.DeadAfter {
+				d.Gone = append(d.Gone, q.ID)
+			}
 		case q.Drained: // nothing waits for a drained process
 		case !q.Heard:
 			silent = append(silent, q.ID)
@@ -86,7 +91,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 func (d Decision) Same(other Decision) bool {
 	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
 		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead) &&
-		slices.Equal(d.NoLeaders, other.NoLeaders) && slices.Equal(d.Crashing, other.Crashing)
+		slices.Equal(d.NoLeaders, other.NoLeaders) && slices.Equal(d.Crashing, other.Crashing) &&
+		slices.Equal(d.Gone, other.Gone)
 }
 
 // suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". It

@@ -129,7 +129,7 @@ func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {
-	for _, id := range r.decision.Dead {
+	for _, id := range r.decision.Gone {
 		needed := len(processes.Remaining(id)) > 0
 		r.Read(func(s *directory.State) { needed = needed || s.Needs(id, seen) })
 		if needed || r.closing.Load() {
