@@ -33,6 +33,8 @@ const (
 	blindTime = 15 * time.Second
 	// permitPause is the interval between checks of the bootstrap permit, once the group exists.
 	permitPause = 20 * time.Second
+	// replacePause is the interval at which the pods of a StatefulSet, taken together, look for broken pods.
+	replacePause = 3 * time.Second
 )
 
 // kubernetes is the part of a statefulset.Set that a pod needs while it runs.
@@ -40,6 +42,8 @@ type kubernetes interface {
 	View(context.Context) (statefulset.View, error)
 	Permit(context.Context) (statefulset.Permit, error)
 	Claim(ctx context.Context, p statefulset.Permit, ticket string) error
+	Delete(ctx context.Context, ordinal int, p statefulset.Pod) (deleted bool, _ error)
+	DeleteCommand(ordinals ...int) string
 }
 
 // pod carries out the decisions of package statefulset.
@@ -143,6 +147,26 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 	}
 }
 
+// replaceBroken deletes the broken pods that stall a rollout, until ctx ends. Every pod does so, because any of them
+// may be the only one that runs. The more pods are ready, the less often each of them polls the API server.
+func (p *pod) replaceBroken(ctx context.Context) {
+	for ready := 0; pause(ctx, time.Duration(max(1, ready))*replacePause); {
+		view, err := p.View(ctx)
+		if err != nil {
+			continue
+		}
+		ready = len(view.Ready())
+		for _, i := range view.ToReplace(time.Now()) {
+			if deleted, err := p.Delete(ctx, i, view.Pods[i]); deleted {
+				p.log.Info("service: deleted a broken pod, so that it gets the newest revision", "pod", i)
+			} else if err != nil && ctx.Err() == nil {
+				p.log.Warn("service: a broken pod stalls the rollout, and this pod could not delete it",
+					"error", err, "run", p.DeleteCommand(i))
+			}
+		}
+	}
+}
+
 // awaitTurn returns when a pod that was told to stop is to shut down, or ctx ends.
 func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
 	p.told, p.there = time.Now(), time.Now()
@@ -200,6 +224,10 @@ func (p *pod) decideWhile(
 		}
 		f.Needs = time.Since(p.told) + p.shutdown
 		action, why := statefulset.Decide(f)
+		if broken := f.Broken(time.Now()); action == statefulset.Wait && len(broken) > 0 {
+			why += ". If a pod stays broken, roll back or correct the release, or replace the pod: " +
+				p.DeleteCommand(broken...)
+		}
 		if why != logged && (action != statefulset.Leave || !f.Leaving) {
 			logged = why
 			p.log.Info("service: "+[...]string{"stopping", "waiting to stop", "leaving"}[action],

@@ -76,6 +76,13 @@ func (p *platform) Claim(_ context.Context, _ statefulset.Permit, ticket string)
 	return errors.New("the answer is lost")
 }
 
+func (p *platform) Delete(_ context.Context, i int, _ statefulset.Pod) (bool, error) {
+	p.change(func() { delete(p.view.Pods, i) })
+	return true, nil
+}
+
+func (p *platform) DeleteCommand(ordinals ...int) string { return fmt.Sprint("delete ", ordinals) }
+
 func (p *platform) volume(i int) string { return filepath.Join(p.dir, fmt.Sprint(i)) }
 
 func (p *platform) start(i int) {
@@ -195,6 +202,21 @@ func TestPodsBootstrapOnce(t *testing.T) {
 		require.NoError(p, os.RemoveAll(p.dir))
 		p.scale(3)
 		require.Nil(p, p.backend(0))
+	})
+}
+
+func TestPodWithoutQuorumReplacesBrokenPods(t *testing.T) {
+	onPlatform(t, false, func(p *platform) {
+		p.scale(0)
+		p.scale(1)
+		broken := statefulset.Pod{Outdated: true, UnreadySince: time.Now()}
+		p.change(func() {
+			p.view.Pods = map[int]statefulset.Pod{0: {RunningSince: time.Now()}, 1: broken, 2: broken}
+		})
+		p.await("the broken pods are deleted", func() bool {
+			v, _ := p.View(p.Context())
+			return len(v.Pods) == 1
+		})
 	})
 }
 

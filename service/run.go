@@ -28,7 +28,7 @@ import (
 //
 // Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits
 // for the other pods before it stops, whatever further signals come, and leaves the group when the
-// pods are scaled down. See docs/PRODUCTION.md.
+// pods are scaled down. During a rollout it deletes broken pods of older revisions. See docs/PRODUCTION.md.
 //
 // When the member runs, Run calls routes, which registers the program's handlers and returns. Until
 // then they answer 503. Paths below /raft/ belong to package admin.
@@ -139,6 +139,9 @@ func (r *running) serve(
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	helpers.Go(func() { newNotifier().run(life, s) })
+	if pod != nil {
+		helpers.Go(func() { pod.replaceBroken(life) })
+	}
 	if pod != nil && pod.facts.Self == 0 {
 		helpers.Go(func() { pod.bootstrap(life, r.pilot) })
 	}

@@ -23,9 +23,11 @@ var podMutants = []mutant{
 	{"a pod that has left stays drained", "service/cluster_leave.go", [][2]string{
 		{"if _, err := os.Stat(file); err != nil {", "if true {"}}},
 	{"a pod that is not ready stops at once", decideFile, [][2]string{
-		{"len(f.ready()) == 0 && f.Steady >= patience", "!self.Ready"}}},
+		{"len(f.Ready()) == 0 && f.Steady >= patience", "!self.Ready"}}},
 	{"a pod leaves a new permit to bootstrap open", "service/kubernetes.go", [][2]string{
 		{"if pilot.Node() != nil {", "if false {"}}},
+	{"a pod replaces no broken pod while none is ready", "service/internal/statefulset/replace.go", [][2]string{
+		{"proven || lasted(p.RunningSince, now)", "proven || p.Ready"}}},
 }
 
 // podTests names the test that each of them must fail. Even seeds have a group, odd ones a cluster.
@@ -37,6 +39,8 @@ var podTests = map[string]string{
 	"a pod that has left stays drained":            "TestPodsLeaveAClusterAndReturn",
 	"a pod that is not ready stops at once":        "TestAPodWaitsThroughAFailedProbeAndADenial",
 	"a pod leaves a new permit to bootstrap open":  "TestPodsBootstrapOnce",
+
+	"a pod replaces no broken pod while none is ready": "TestPodWithoutQuorumReplacesBrokenPods",
 }
 
 // failPods runs those tests with the mutants that they must find.

@@ -1,6 +1,6 @@
 // Package statefulset makes the decisions of a member that runs as a pod of a Kubernetes StatefulSet: when it may stop,
-// whether it leaves permanently, and whether it may bootstrap its group. The decisions are pure functions, and [Set]
-// fetches their inputs from the API server. deploy/chart grants the necessary permissions.
+// whether it leaves permanently, whether it may bootstrap its group, and which broken pods it replaces. The decisions
+// are pure functions, and [Set] fetches their inputs from the API server. deploy/chart grants the necessary permissions.
 package statefulset
 
 import (
@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// patience is how long the set of ready pods must be stable before an unready pod may stop. It is longer than an
-// election takes, and longer than a probe needs to detect a stopped pod.
+// patience is how long the set of ready pods must be stable before an unready pod may stop, and how long a pod must
+// be unready to count as broken. It is longer than an election takes, and longer than a probe needs to detect a stopped
+// pod.
 const patience = 20 * time.Second
 
 // Pod is what Kubernetes says about a pod.
@@ -20,7 +21,21 @@ type Pod struct {
 	Ready   bool
 	Deleted time.Time     // when deletion was requested, in whole seconds; zero if it wasn't
 	Grace   time.Duration // time from Deleted until the pod is killed
+
+	// Outdated is true if a rollout has yet to replace the pod with one of the StatefulSet's newest revision.
+	Outdated bool
+	// UnreadySince is when the pod was last ready, or else when it was created. It is zero while the pod is ready.
+	UnreadySince time.Time
+	// RunningSince is when the service's container last started. It is zero while that container does not run.
+	RunningSince time.Time
+	// version is the pod's resourceVersion.
+	version string
 }
+
+func (p Pod) runs() bool { return !p.RunningSince.IsZero() }
+
+// awaitsRepair reports whether the pod runs without being ready, and would get a newer revision if it stopped.
+func (p Pod) awaitsRepair() bool { return p.runs() && !p.Ready && p.Outdated }
 
 // View is a StatefulSet at one moment.
 type View struct {
@@ -50,14 +65,14 @@ type Facts struct {
 
 // See stores a new view, and updates Steady.
 func (f *Facts) See(v View, now time.Time) {
-	if f.changed.IsZero() || !slices.Equal(f.ready(), v.ready()) {
+	if f.changed.IsZero() || !slices.Equal(f.Ready(), v.Ready()) {
 		f.changed = now
 	}
 	f.View, f.Steady = v, now.Sub(f.changed)
 }
 
-// ready returns the ordinals of the pods that are ready, in order.
-func (v View) ready() []int {
+// Ready returns the ordinals of the pods that are ready, in order.
+func (v View) Ready() []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Pods)),
 		func(i int) bool { return !v.Pods[i].Ready })
 }
@@ -78,7 +93,8 @@ const (
 // Pods that leave go first, and all at once, because a handover is safe at any time.
 //
 // An unready pod may still have a vote that the others need, so it too waits until the others are ready. But the others
-// all wait for the unready pod, so it does not also wait for pods that were deleted earlier.
+// all wait for the unready pod, so it does not also wait for pods that were deleted earlier. Unready pods
+// that a rollout is replacing would wait for each other in vain, so they stop in the order of their deletion.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
 	// Pods with an ordinal below stay remain members. At least f.Voters pods must remain, or some votes could not be
@@ -93,7 +109,7 @@ func Decide(f *Facts) (_ Action, why string) {
 		return Stop, "the grace period is about to end"
 	case f.Self >= stay || f.Leaving:
 		return Leave, "the StatefulSet is scaled down"
-	case len(f.ready()) == 0 && f.Steady >= patience:
+	case len(f.Ready()) == 0 && f.Steady >= patience:
 		return Stop, "no pod is ready, and a restart may mend that"
 	}
 	for i := range stay {
@@ -102,13 +118,16 @@ func Decide(f *Facts) (_ Action, why string) {
 		}
 	}
 	for _, i := range slices.Sorted(maps.Keys(f.Pods)) {
-		switch p := f.Pods[i]; {
+		p := f.Pods[i]
+		earlier := !p.Deleted.IsZero() && cmp.Or(p.Deleted.Compare(self.Deleted), f.Self-i) < 0
+		switch {
 		case i == f.Self:
 		case i >= stay:
 			return Wait, fmt.Sprintf("pod %d is leaving", i)
+		case self.awaitsRepair() && p.awaitsRepair() && !earlier:
 		case !p.Ready:
 			return Wait, fmt.Sprintf("pod %d is not ready", i)
-		case self.Ready && !p.Deleted.IsZero() && cmp.Or(p.Deleted.Compare(self.Deleted), f.Self-i) < 0:
+		case self.Ready && earlier:
 			return Wait, fmt.Sprintf("pod %d stops first", i)
 		}
 	}

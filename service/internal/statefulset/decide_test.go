@@ -15,11 +15,14 @@ import (
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // pods reads a word for each ordinal: "up", "down" or "none", with a digit if it was deleted in
-// that second.
+// that second. The word "old" stands for a pod that runs, but is unready and outdated.
 func pods(text string) map[int]Pod {
 	all := map[int]Pod{}
 	for i, word := range strings.Fields(text) {
 		p := Pod{Ready: strings.HasPrefix(word, "up")}
+		if strings.HasPrefix(word, "old") {
+			p.Outdated, p.RunningSince = true, noon
+		}
 		if last := word[len(word)-1]; last <= '9' {
 			p.Deleted, p.Grace = noon.Add(time.Duration(last-'0')*time.Second), time.Hour
 		}
@@ -45,6 +48,10 @@ func TestDecide(t *testing.T) {
 		{3, 0, "up1 up1 up1", Wait, "pod 1 stops first"},
 		{3, 2, "up1 up1 up1", Stop, "all other"},
 		{3, 0, "down1 down up", Wait, "pod 1 is not ready"}, // pod 2 may need its vote
+		{3, 0, "old1 old2 up", Stop, "all other"},
+		{3, 1, "old1 old2 up", Wait, "pod 0 is not ready"},
+		{3, 0, "old1 down up", Wait, "pod 1 is not ready"},
+		{3, 0, "down1 down2 up", Wait, "pod 1 is not ready"},
 		{3, 0, "down2 up1 up", Stop, "all other"},
 		{3, 0, "down1 down none", Stop, "no pod is ready"},
 		{3, 0, "up down up", Stop, "does not wait"},
@@ -112,7 +119,7 @@ func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
 		for tick := range 1500 {
 			now := noon.Add(time.Duration(tick) * 200 * time.Millisecond)
 			if p, exists := v.Pods[away]; exists && tick == since+25 && !p.Deleted.IsZero() {
-				v.Pods[away] = Pod{false, p.Deleted, p.Grace}
+				v.Pods[away] = Pod{Deleted: p.Deleted, Grace: p.Grace}
 			}
 			i := random.IntN(n)
 			if p := v.Pods[i]; i != away {
@@ -133,7 +140,7 @@ func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
 				}
 			case p.Deleted.IsZero():
 				if tick < 300 && random.IntN(2) == 0 {
-					v.Pods[i] = Pod{p.Ready, now.Truncate(time.Second), time.Hour}
+					v.Pods[i] = Pod{Ready: p.Ready, Deleted: now.Truncate(time.Second), Grace: time.Hour}
 					facts[i] = &Facts{Self: i, Voters: 3}
 				}
 			case now.Sub(p.Deleted) >= time.Second:

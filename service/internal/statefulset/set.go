@@ -28,6 +28,11 @@ const (
 	maxPods        = 256 // the limit of a cluster's processes
 	requestTime    = 5 * time.Second
 	maxAnswerBytes = 32 << 20
+
+	// serviceContainer is the name that deploy/chart gives to the program's container.
+	serviceContainer = "service"
+	// revisionLabel is the label in which Kubernetes records the revision of a pod's template.
+	revisionLabel = "controller-revision-hash"
 )
 
 // ErrGone means that the StatefulSet is deleted, or that the pod may not read it: the pod's permissions are deleted
@@ -37,6 +42,7 @@ var ErrGone = errors.New("the StatefulSet is deleted, or this pod may not read i
 var (
 	errNotFound = errors.New("not found")
 	errDenied   = errors.New("denied")
+	errConflict = errors.New("409 Conflict")
 )
 
 // Set is a StatefulSet, as one of its pods reaches it. Its methods may be called concurrently.
@@ -107,23 +113,41 @@ func (s *Set) Members(state tls.ConnectionState) (ids []raft.PeerID, _ error) {
 // The parts of Kubernetes' objects that matter here.
 type (
 	metadata struct {
-		Name                       string    `json:"name,omitempty"`
-		ResourceVersion            string    `json:"resourceVersion"`
-		DeletionTimestamp          time.Time `json:"deletionTimestamp,omitzero"` // when the grace period ends
-		DeletionGracePeriodSeconds int       `json:"deletionGracePeriodSeconds,omitempty"`
+		Name                       string            `json:"name,omitempty"`
+		ResourceVersion            string            `json:"resourceVersion"`
+		Generation                 int64             `json:"generation,omitempty"`
+		Labels                     map[string]string `json:"labels,omitempty"`
+		CreationTimestamp          time.Time         `json:"creationTimestamp,omitzero"`
+		DeletionTimestamp          time.Time         `json:"deletionTimestamp,omitzero"` // when the grace period ends
+		DeletionGracePeriodSeconds int               `json:"deletionGracePeriodSeconds,omitempty"`
 	}
 	statefulSet struct {
 		Metadata metadata
 		Spec     struct {
-			Replicas int
-			Selector struct{ MatchLabels map[string]string }
+			Replicas       int
+			Selector       struct{ MatchLabels map[string]string }
+			UpdateStrategy struct {
+				Type          string
+				RollingUpdate struct{ Partition int }
+			}
+		}
+		Status struct {
+			ObservedGeneration int64
+			UpdateRevision     string
 		}
 	}
 	pod struct {
 		Metadata metadata
 		Status   struct {
 			PodIP      string
-			Conditions []struct{ Type, Status string }
+			Conditions []struct {
+				Type, Status       string
+				LastTransitionTime time.Time
+			}
+			ContainerStatuses []struct {
+				Name  string
+				State struct{ Running struct{ StartedAt time.Time } }
+			}
 		}
 	}
 	podList   struct{ Items []pod }
@@ -155,21 +179,68 @@ func (s *Set) View(ctx context.Context) (View, error) {
 	v := View{Replicas: set.Spec.Replicas, Pods: map[int]Pod{}}
 	for _, p := range list.Items {
 		if i, ok := s.ordinal(p.Metadata.Name); ok {
-			v.Pods[i] = p.view()
+			v.Pods[i] = p.view(set.targetRevision())
 		}
 	}
 	return v, err
 }
 
-func (p *pod) view() (v Pod) {
+// targetRevision returns the revision that Kubernetes rolls out to all pods. It returns "" if Kubernetes has not yet
+// processed the last change, or if an operator has restricted the rollout.
+func (s *statefulSet) targetRevision() string {
+	strategy := s.Spec.UpdateStrategy
+	if s.Status.ObservedGeneration < s.Metadata.Generation || strategy.Type == "OnDelete" ||
+		strategy.RollingUpdate.Partition > 0 {
+		return ""
+	}
+	return s.Status.UpdateRevision
+}
+
+func (p *pod) view(targetRevision string) Pod {
+	v := Pod{
+		Outdated:     targetRevision != "" && p.Metadata.Labels[revisionLabel] != targetRevision,
+		UnreadySince: p.Metadata.CreationTimestamp,
+		version:      p.Metadata.ResourceVersion,
+	}
 	for _, c := range p.Status.Conditions {
-		v.Ready = v.Ready || c.Type == "Ready" && c.Status == "True"
+		if c.Type == "Ready" {
+			v.Ready, v.UnreadySince = c.Status == "True", c.LastTransitionTime
+		}
+	}
+	if v.Ready {
+		v.UnreadySince = time.Time{}
+	}
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name == serviceContainer {
+			v.RunningSince = c.State.Running.StartedAt
+		}
 	}
 	if m := &p.Metadata; !m.DeletionTimestamp.IsZero() {
 		v.Grace = time.Duration(m.DeletionGracePeriodSeconds) * time.Second
 		v.Deleted = m.DeletionTimestamp.Add(-v.Grace)
 	}
 	return v
+}
+
+// Delete deletes a pod with its usual grace period. It does nothing, and returns false, if the pod has changed since p
+// was read: the pod may be ready by now, or may have been replaced.
+func (s *Set) Delete(ctx context.Context, ordinal int, p Pod) (deleted bool, _ error) {
+	// Marshal never fails for these types.
+	options, _ := json.Marshal(map[string]metadata{"preconditions": {ResourceVersion: p.version}})
+	_, err := call[struct{}](ctx, s, http.MethodDelete, "api", "pods/"+s.podName(ordinal), options)
+	if errors.Is(err, errConflict) || errors.Is(err, errNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// DeleteCommand returns the command with which an operator replaces broken pods, without letting them wait for others.
+func (s *Set) DeleteCommand(ordinals ...int) string {
+	command := "kubectl delete pod --namespace " + s.namespace + " --grace-period=30"
+	for _, i := range ordinals {
+		command += " " + s.podName(i)
+	}
+	return command
 }
 
 // LookupIP returns the current address of the pod with the given host name. DNS caches may lag by half a minute. The
@@ -210,31 +281,36 @@ func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 }
 
 // call sends one request about an object of the pod's namespace.
-func call[T any](ctx context.Context, s *Set, method, api, path string, patch []byte) (T, error) {
+func call[T any](ctx context.Context, s *Set, method, api, path string, body []byte) (T, error) {
 	var answer T
 	token, err := os.ReadFile(filepath.Join(s.account, "token")) // read each time: the token is rotated hourly
 	if err != nil {
 		return answer, err
 	}
 	r, err := http.NewRequestWithContext(ctx, method,
-		"https://"+s.server+"/"+api+"/v1/namespaces/"+s.namespace+"/"+path, bytes.NewReader(patch))
+		"https://"+s.server+"/"+api+"/v1/namespaces/"+s.namespace+"/"+path, bytes.NewReader(body))
 	if err != nil {
 		return answer, err
 	}
 	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	r.Header.Set("Content-Type", "application/merge-patch+json")
+	r.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		r.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	response, err := s.client.Do(r)
 	if err != nil {
 		return answer, err
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
-	case http.StatusOK:
+	case http.StatusOK, http.StatusAccepted:
 		err = json.NewDecoder(io.LimitReader(response.Body, maxAnswerBytes)).Decode(&answer)
 	case http.StatusNotFound:
 		err = errNotFound
 	case http.StatusUnauthorized, http.StatusForbidden:
 		err = errDenied
+	case http.StatusConflict:
+		err = errConflict
 	default:
 		err = errors.New(response.Status)
 	}

@@ -71,6 +71,46 @@ func TestView(t *testing.T) {
 	require.Equal(t, 1, s.Self)
 }
 
+func TestViewOfRollout(t *testing.T) {
+	const list = `{"items": [
+		{"metadata": {"name": "my-q-0", "creationTimestamp": "2026-01-01T12:00:00Z", "labels": {"controller-revision-hash": "a"}}},
+		{"metadata": {"name": "my-q-1", "resourceVersion": "7", "labels": {"controller-revision-hash": "b"}}, "status": {
+			"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": "2026-01-01T12:01:00Z"}],
+			"containerStatuses": [{"name": "service", "state": {"running": {"startedAt": "2026-01-01T12:00:00Z"}}},
+				{"name": "sidecar", "state": {"waiting": {}}}]}}]}`
+	s := open(t, nil)
+	for set, outdated := range map[string]bool{
+		`"metadata": {"generation": 2}`:                                   true,
+		`"metadata": {"generation": 3}`:                                   false,
+		`"spec": {"updateStrategy": {"type": "OnDelete"}}`:                false,
+		`"spec": {"updateStrategy": {"rollingUpdate": {"partition": 1}}}`: false,
+	} {
+		s.client.Transport = answers{`{"status": {"observedGeneration": 2, "updateRevision": "b"}, ` + set + "}", list}
+		v, err := s.View(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, map[int]Pod{
+			0: {Outdated: outdated, UnreadySince: noon},
+			1: {UnreadySince: noon.Add(time.Minute), RunningSince: noon, version: "7"},
+		}, v.Pods, set)
+	}
+}
+
+func TestDeleteSendsResourceVersion(t *testing.T) {
+	for _, status := range []int{200, 403, 404, 409} {
+		requests := make(chan string, 1)
+		s := open(t, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			requests <- r.Method + " " + r.URL.Path + " " + string(body)
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, "{}")
+		})
+		deleted, err := s.Delete(t.Context(), 2, Pod{version: "7"})
+		require.Equal(t, `DELETE /api/v1/namespaces/ns/pods/my-q-2 {"preconditions":{"resourceVersion":"7"}}`, <-requests)
+		require.Equal(t, status == 200, deleted, status)
+		require.Equal(t, status == 403, err != nil, status)
+	}
+}
+
 func TestASetThatIsGoneIsNotAnOutage(t *testing.T) {
 	for status, gone := range map[int]bool{401: true, 403: true, 404: true, 429: false, 500: false} {
 		s := open(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
@@ -162,5 +202,8 @@ func FuzzView(f *testing.F) {
 		v, err := s.View(t.Context())
 		_, why := Decide(&Facts{View: v, Self: 1, Voters: 3, Needs: time.Minute})
 		require.NotEmpty(t, why, err)
+		for _, i := range v.ToReplace(noon) {
+			require.False(t, v.Pods[i].Ready)
+		}
 	})
 }
