@@ -182,7 +182,17 @@ func (s *Set) View(ctx context.Context) (View, error) {
 			v.Pods[i] = p.view(set.targetRevision())
 		}
 	}
+	if err == nil && len(v.Pods) < v.Replicas && s.namespaceIsDeleted(ctx) {
+		return View{}, ErrGone
+	}
 	return v, err
+}
+
+// namespaceIsDeleted reports whether the namespace is known to be deleted. Kubernetes then recreates no pod, but keeps
+// the StatefulSet until all pods are gone.
+func (s *Set) namespaceIsDeleted(ctx context.Context) bool {
+	namespace, err := call[struct{ Metadata metadata }](ctx, s, http.MethodGet, "api", "", nil)
+	return err == nil && !namespace.Metadata.DeletionTimestamp.IsZero()
 }
 
 // targetRevision returns the revision that Kubernetes rolls out to all pods. It returns "" if Kubernetes has not yet
@@ -280,7 +290,7 @@ func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 	return err
 }
 
-// call sends one request about an object of the pod's namespace.
+// call sends one request about an object of the pod's namespace, or with an empty path about the namespace itself.
 func call[T any](ctx context.Context, s *Set, method, api, path string, body []byte) (T, error) {
 	var answer T
 	token, err := os.ReadFile(filepath.Join(s.account, "token")) // read each time: the token is rotated hourly
@@ -288,7 +298,7 @@ func call[T any](ctx context.Context, s *Set, method, api, path string, body []b
 		return answer, err
 	}
 	r, err := http.NewRequestWithContext(ctx, method,
-		"https://"+s.server+"/"+api+"/v1/namespaces/"+s.namespace+"/"+path, bytes.NewReader(body))
+		"https://"+s.server+"/"+api+"/v1/namespaces/"+strings.TrimSuffix(s.namespace+"/"+path, "/"), bytes.NewReader(body))
 	if err != nil {
 		return answer, err
 	}

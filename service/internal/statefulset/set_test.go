@@ -121,6 +121,15 @@ func TestASetThatIsGoneIsNotAnOutage(t *testing.T) {
 	}
 }
 
+func TestSetInDeletedNamespaceIsGone(t *testing.T) {
+	_, err := open(t, objects(map[string]string{
+		"/apis/apps/v1/namespaces/ns/statefulsets/my-q":    setText,
+		"/api/v1/namespaces/ns/pods?labelSelector=app%3Dq": podsText,
+		"/api/v1/namespaces/ns":                            `{"metadata": {"deletionTimestamp": "2026-01-01T12:00:00Z"}}`,
+	})).View(t.Context())
+	require.ErrorIs(t, err, ErrGone)
+}
+
 func TestLookupIP(t *testing.T) {
 	s := open(t, objects(map[string]string{
 		"/api/v1/namespaces/ns/pods/my-q-0": `{"status": {"podIP": "192.0.2.7"}}`,
