@@ -1,16 +1,23 @@
 # The image of your program, as deploy/Dockerfile builds it. Required.
 image: ""
+imagePullPolicy: ""
 imagePullSecrets: []
+
+# The name of the StatefulSet and the Service, called NAME below. The default is the release's name. It can't be changed later.
+fullnameOverride: ""
 
 # The number of pods. Change it at any time, but keep it at or above voters.
 replicas: 3
 # The number of voters of each group: 3 tolerate the loss of one pod, and 5 the loss of two.
 # It can be raised later, but not lowered, and not by helm rollback either.
 voters: 3
+# Never put two pods on one node. Set this in production, before the pods get volumes that tie them to their nodes.
+onePodPerNode: false
 
 # More flags, such as --verify=1h, and more variables.
 args: []
 env: []
+envFrom: []
 
 # Each pod's volume. If you change these later, the chart says what else to do.
 storage:
@@ -24,12 +31,40 @@ resources:
 terminationGracePeriodSeconds: 1800
 
 # An existing Secret with tls.crt, tls.key and ca.crt, such as cert-manager writes. The certificate
-# needs the usages server and client, and the name *.RELEASE-members.NAMESPACE.svc.
+# needs the usages server and client, and the name *.NAME-members.NAMESPACE.svc. Add the names that
+# clients use, such as NAME and NAME.NAMESPACE.svc.
 # Without it, the chart makes an authority, and signs a certificate at each upgrade.
 tlsSecret: ""
+# An existing Secret whose ca.crt the pods trust instead of the one in tlsSecret. You need it to change the authority.
+caSecret: ""
 # An existing Secret whose key "password" guards the routes below /raft/. For monitoring.scrape it also
 # needs the key "metrics", a password that opens only /raft/metrics. Without it, the chart makes one.
 passwordSecret: ""
+
+backup:
+  # When to take a backup, in the syntax of a CronJob, such as "0 * * * *". Without a schedule, none is taken.
+  schedule: ""
+  # The number of backups that stay on the volume.
+  keep: 24
+  # Checksums are always verified. With this setting, your program must also be able to load each backup.
+  verifyWithProgram: true
+  # A job that takes longer is stopped, so that the next one can begin.
+  timeoutSeconds: 3600
+  # The default is the resources of a member, because the verification loads the state.
+  resources: {}
+  # The volume needs room for two more backups than it keeps. It is created once, and outlives the release.
+  # To enlarge it, use kubectl edit pvc.
+  storage:
+    size: 10Gi
+    className: ""
+    # The name of a PersistentVolumeClaim to use instead.
+    existingClaim: ""
+  rclone:
+    # Where rclone copies the backups, such as store:bucket/queue. It deletes nothing there.
+    destination: ""
+    # An existing Secret with rclone's environment variables, such as RCLONE_CONFIG_STORE_TYPE.
+    envSecret: ""
+    image: rclone/rclone:1.71
 
 # These need the Prometheus Operator, and a program that sets Config.Metrics.
 monitoring:
@@ -37,9 +72,42 @@ monitoring:
   alerts: false # a PrometheusRule. It covers all releases, so one is enough
   labels: {} # by which your Prometheus selects them
 
+# The Service for clients.
+service:
+  # The default is ClusterIP.
+  type: ""
+  port: 443
+  labels: {}
+  annotations: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  externalTrafficPolicy: ""
+
+# The pods need this account's token to reach the API server.
+serviceAccount:
+  create: true
+  # The default is NAME.
+  name: ""
+  annotations: {}
+
+# The next three values apply only to the members' pods.
+affinity: {}
+# By default, the pods prefer different zones and nodes. A constraint without a labelSelector selects the members.
+topologySpreadConstraints: []
+# For a sidecar, add a container with restartPolicy: Always. Kubernetes stops it after the member.
+initContainers: []
+
+# The remaining values also apply to the pods that take and restore backups.
+podLabels: {}
 podAnnotations: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
+volumes: []
+volumeMounts: []
+# Overrides for the containers, which by default have no capabilities and a read-only root file system.
+securityContext: {}
+# On OpenShift, the chart leaves out the ids that are 65532, and the namespace's own ids apply.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "jraft.name" . }}
 {{- $before := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-bootstrap") }}
 {{- $withheld := dig "data" "withheld" "" $before }}
 {{- if dig "data" "ticket" "" $before }}
@@ -12,6 +12,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-bootstrap
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
   annotations: {helm.sh/resource-policy: keep}
 data:

@@ -1,10 +1,12 @@
+{{- $name := include "jraft.name" . -}}
 {{- $labels := merge (include "jraft.labels" . | fromYaml) .Values.monitoring.labels }}
 {{- if .Values.monitoring.scrape }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ toJson $labels }}
 spec:
   selector:
@@ -16,16 +18,17 @@ spec:
       authorization:
         credentials: {name: {{ include "jraft.passwordSecret" . }}, key: metrics}
       tlsConfig:
-        serverName: {{ .Release.Name }}-0.{{ include "jraft.domain" . }}
+        serverName: {{ $name }}-0.{{ include "jraft.domain" . }}
         ca:
-          secret: {name: {{ include "jraft.tlsSecret" . }}, key: ca.crt}
+          secret: {name: {{ include "jraft.caSecret" . }}, key: ca.crt}
 {{- end }}
 {{- if .Values.monitoring.alerts }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ toJson $labels }}
 spec:
   {{- .Files.Get "alerts.yml" | nindent 2 }}

@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "jraft.name" . }}
 {{- $namespace := .Release.Namespace }}
 {{- if not .Values.passwordSecret }}
 {{- $before := lookup "v1" "Secret" $namespace (print $name "-password") }}
@@ -7,6 +7,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-password
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
   annotations: {helm.sh/resource-policy: keep}
 data:
@@ -30,6 +31,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-authority
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
   annotations: {helm.sh/resource-policy: keep}
 data:
@@ -41,10 +43,36 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-tls
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
   annotations: {helm.sh/resource-policy: keep} # after a change to tlsSecret, old pods still mount it
 data:
   ca.crt: {{ $authority.Cert | b64enc }}
   tls.crt: {{ $certificate.Cert | b64enc }}
   tls.key: {{ $certificate.Key | b64enc }}
+{{- end }}
+{{- /*
+Helm 3 can't roll back to a revision with an object that exists, but that the current revision lacks. So the
+Secrets above stay in the release when the values name other Secrets, until somebody deletes them.
+*/}}
+{{- $unused := list }}
+{{- if .Values.tlsSecret }}
+  {{- $unused = list (print $name "-tls") (print $name "-authority") }}
+{{- end }}
+{{- if .Values.passwordSecret }}
+  {{- $unused = append $unused (print $name "-password") }}
+{{- end }}
+{{- range without $unused .Values.tlsSecret .Values.passwordSecret }}
+{{- $kept := lookup "v1" "Secret" $namespace . }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $kept) "jraft" }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ . }}
+  namespace: {{ $namespace | quote }}
+  labels: {{ include "jraft.labels" $ }}
+  annotations: {helm.sh/resource-policy: keep}
+{{ pick $kept "type" "data" | toYaml }}
+{{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- include "jraft.check" . }}
-{{- $name := .Release.Name }}
+{{- $name := include "jraft.name" . }}
 {{- $domain := include "jraft.domain" . }}
 {{- $seeds := list }}
 {{- range until (int .Values.voters) }}
@@ -9,6 +9,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
 spec:
   maxUnavailable: 1
@@ -19,8 +20,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{ include "jraft.labels" . }}
-  annotations: {jraft/storage: {{ include "jraft.storage" . | quote }}}
+  annotations: {jraft/storage: {{ include "jraft.storage" . | quote }}, jraft/chart: {{ .Chart.Name | quote }}}
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ .Values.replicas }}
@@ -31,17 +33,18 @@ spec:
     matchLabels: {{ include "jraft.labels" . }}
   template:
     metadata:
-      labels: {{ include "jraft.labels" . }}
+      labels: {{ merge (include "jraft.labels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
-      serviceAccountName: {{ $name }}
-      enableServiceLinks: false # their variables could be taken for the program's settings
+      {{- include "jraft.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
-      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- with include "jraft.affinity" . }}
+      affinity: {{ . }}
+      {{- end }}
       topologySpreadConstraints:
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ toJson (ternary . (merge (dict "labelSelector" (dict "matchLabels" (include "jraft.labels" $ | fromYaml))) .) (hasKey . "labelSelector")) }}
+        {{- else }}
         {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
         - topologyKey: {{ . }}
           maxSkew: 1
@@ -49,9 +52,13 @@ spec:
           labelSelector:
             matchLabels: {{ include "jraft.labels" $ }}
         {{- end }}
+        {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: service
-          image: {{ .Values.image | quote }}
+          {{- include "jraft.containerSettings" . | nindent 10 }}
           args:
             - --id=$(POD_NAME)
             - --cluster={{ $name }}
@@ -99,19 +106,29 @@ spec:
             timeoutSeconds: 3
             failureThreshold: 2
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tls, mountPath: /secrets/tls}
             - {name: password, mountPath: /secrets/password}
             - {name: tmp, mountPath: /tmp}
+            {{- range .Values.volumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
+        {{- if .Values.caSecret }}
+        - name: tls
+          projected:
+            sources:
+              - secret: {name: {{ include "jraft.tlsSecret" . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+              - secret: {name: {{ .Values.caSecret }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- else }}
         - {name: tls, secret: {secretName: {{ include "jraft.tlsSecret" . }}}}
+        {{- end }}
         - {name: password, secret: {secretName: {{ include "jraft.passwordSecret" . }}}}
         - {name: tmp, emptyDir: {}}
+        {{- range .Values.volumes }}
+        - {{ toJson . }}
+        {{- end }}
   # Volumes are kept when their pods go: one that has not finished its handover still has data.
   volumeClaimTemplates:
     - metadata: {name: data}
