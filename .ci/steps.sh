@@ -227,6 +227,7 @@ step_kubernetes() {
     [[ -z $lacks ]] || skip "its Kubernetes needs $lacks"
     $kube install >"$WORK/kube.log" 2>&1 || { tail "$WORK/kube.log"; skip 'the packages of its Kubernetes could not be fetched'; }
     PATH=$K/conda/bin:$K/deb/usr/bin:$PATH in_modules test gotest ./deploy
+    PATH=$K/helm3/bin:$PATH in_modules test gotest ./deploy -run Chart
     trap "$kube down" EXIT
     trap 'exit 1' TERM INT
     $kube up || { tail "$K/run/up.log"; skip 'its Kubernetes does not start on this machine'; }

@@ -20,7 +20,8 @@ lacks() {
 
 install() { # Debian's packages are unpacked, not installed, so that no service is registered. prometheus has promtool
 	mkdir -p "$K"/{bin,debs,deb}
-	[ -d "$K/conda" ] || micromamba create -q -y -p "$K/conda" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns
+	[ -d "$K/conda" ] || micromamba create -q -y -p "$K/conda" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
+	[ -d "$K/helm3" ] || micromamba create -q -y -p "$K/helm3" -c conda-forge kubernetes-helm=3
 	cd "$K/debs"
 	apt-get download prometheus containerd runc containernetworking-plugins iptables libip4tc2 libip6tc2 libxtables12 libnftnl11 libnetfilter-conntrack3 libnfnetlink0
 	for d in *.deb; do dpkg -x "$d" "$K/deb"; done
@@ -33,7 +34,9 @@ install() { # Debian's packages are unpacked, not installed, so that no service 
 
 image() { # FROM scratch, with the programs in /bin; the first is the entry point
 	local name=$1 t; shift; t=$(mktemp -d "$K/image.XXXX")
-	mkdir -p "$t/root/bin" && cp "$@" "$t/root/bin/" && chmod -R a+rX "$t/root" && tar -C "$t/root" -cf "$t/layer.tar" .
+	# rclone needs the dynamic loader, but no library.
+	mkdir -p "$t/root/bin" && cp --parents /lib64/ld-linux-x86-64.so.2 "$t/root"
+	cp "$@" "$t/root/bin/" && chmod -R a+rX "$t/root" && tar -C "$t/root" -cf "$t/layer.tar" .
 	echo '{"architecture":"amd64","os":"linux","config":{"Env":["PATH=/bin"],"Entrypoint":["/bin/'"$(basename "$1")"'"]},"rootfs":{"type":"layers","diff_ids":["sha256:'"$(sha256sum <"$t/layer.tar" | cut -c1-64)"'"]}}' >"$t/config.json"
 	echo '[{"Config":"config.json","RepoTags":["'"$name"'"],"Layers":["layer.tar"]}]' >"$t/manifest.json"
 	tar -C "$t" -cf "$t/image.tar" manifest.json config.json layer.tar
@@ -155,7 +158,7 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 	{ # volumes to claim; a released one is not used again
 		echo '{"apiVersion":"storage.k8s.io/v1","kind":"StorageClass","provisioner":"kubernetes.io/no-provisioner","volumeBindingMode":"WaitForFirstConsumer",
 			"metadata":{"name":"local","annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}'
-		for i in $(seq 60); do
+		for i in $(seq 80); do
 			mkdir -p "volumes/$i"
 			echo '{"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"v'$i'"},"spec":{"storageClassName":"local","capacity":{"storage":"10Gi"},
 				"accessModes":["ReadWriteOnce"],"local":{"path":"'"$K/run/volumes/$i"'"},
@@ -181,6 +184,8 @@ up() {
 	sleep 2 && pgrep -P $! >"$K/run/pid"
 	for _ in $(seq 200); do [ -e "$K/run/started" ] || ! [ -d "/proc/$(cat "$K/run/pid")" ] && break; sleep 2; done
 	enter kubectl wait --for=create node/node --timeout=5m && enter kubectl wait --for=condition=Ready node/node --timeout=5m
+	# The pods come before the control plane, which on a real cluster has machines of its own.
+	echo 30000 >"$(head -n 1 "$K/run/cgroups")/kubepods/cpu.shares"
 }
 
 enter() { nsenter -t "$(cat "$K/run/pid")" --net --mount --pid --uts --wd="$PWD" "${inner[@]}" "$@"; }

@@ -3,14 +3,10 @@ package kubernetes
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -18,25 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var inside = flag.Bool("inside", false, "the test runs in the namespaces of kube.sh")
-
-// release is one installation of the chart. Commands call it queue, as the manual does.
-type release struct {
-	*testing.T
-	name, manual string
-	ip           string // of the Service
-	tls          *tls.Config
-	load         *load
-	table        strings.Builder
-}
-
-func TestChart(t *testing.T) {
-	if !*inside {
-		t.Skip("needs a Kubernetes of its own: run .ci/run kubernetes")
-	}
-	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
-	manual, err := os.ReadFile("docs/PRODUCTION.md")
-	require.NoError(t, err)
+func TestOperations(t *testing.T) {
+	t.Parallel()
 	var tenants []string
 	for i := range 1000 {
 		tenants = append(tenants, fmt.Sprint("/tenants/t", i))
@@ -44,9 +23,9 @@ func TestChart(t *testing.T) {
 	for name, queues := range map[string][]string{"queue": {""}, "tenants": tenants} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &release{T: t, name: name, manual: string(manual)}
-			defer r.report()
-			r.install(queues)
+			r := newRelease(t, name)
+			r.apply("image: queue:1")
+			r.startLoad(queues)
 			r.operate()
 			if len(queues) == 1 { // these don't depend on the program
 				r.makeMistakes()
@@ -56,14 +35,32 @@ func TestChart(t *testing.T) {
 	}
 }
 
-const (
-	install = "helm install queue ./deploy/chart --set image=queue:1 --set replicas=3 --wait"
-	upgrade = "helm upgrade queue ./deploy/chart --reuse-values"
-	pods    = "-l app.kubernetes.io/instance=queue"
-)
+// TestRenderedChart applies the chart as Argo CD would, with a kubectl whose own namespace is another one.
+func TestRenderedChart(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t, "queue")
+	r.createOwnCertificate()
+	r.run("kubectl create secret generic own-password --from-literal=password=a-long-password")
+	r.set("image: queue:1", "tlsSecret: own-tls", "passwordSecret: own-password", `backup: {schedule: "@yearly"}`)
+	apply := "helm template queue ./deploy/chart -f queue.yaml --namespace " + r.namespace +
+		" | kubectl --kubeconfig $K/kubeconfig apply -f -"
+	r.run(apply)
+	require.Empty(r, r.run("kubectl get all,configmap,pvc,pdb,role,rolebinding,serviceaccount "+
+		"--namespace default -l app.kubernetes.io/instance -o name"))
+	r.startLoad([]string{""})
+	r.loaded("applied again", 3, func() { r.run(apply) })
+	r.run("kubectl wait pvc queue-backup --for=jsonpath={.status.phase}=Bound --timeout=5m")
+	r.follow("kubectl create job first-backup --from=cronjob/queue-backup")
+	r.run("kubectl wait job first-backup --for=condition=Complete --timeout=5m")
 
-func (r *release) install(queues []string) {
-	r.follow(install)
+	r.set("onePodPerNode: true")
+	r.run(apply)
+	r.awaitOutput("kubectl get pod queue-2 -o jsonpath={..message}", "anti-affinity")
+}
+
+// startLoad waits for a new installation, and makes the first writes.
+func (r *release) startLoad(queues []string) {
+	r.follow(rolloutStatus)
 	r.connect()
 	r.load = newLoad(r.T, "https://"+r.ip, r.tls, queues)
 	r.step("install", func() {
@@ -75,14 +72,11 @@ func (r *release) install(queues []string) {
 }
 
 func (r *release) operate() {
-	r.loaded("a new image", 3, func() { r.follow(upgrade + " --set image=queue:2 --wait") })
+	r.loaded("a new image", 3, func() { r.apply("image: queue:2") })
 	r.loaded("an image that crashes, and the rollback", 3, func() {
-		r.run(upgrade + " --set image=queue:crash")
-		r.await("the pod has crashed twice", func() bool {
-			out, _ := r.try("kubectl get pod queue-2 -o jsonpath={..restartCount}")
-			return out >= "2" && len(out) == 1
-		})
-		r.follow("helm rollback queue --wait")
+		r.apply("image: queue:crash")
+		r.awaitCrash("queue-2")
+		r.rollBack()
 	})
 	r.loaded("rollout restart", 3, func() { r.follow("kubectl rollout restart statefulset queue") })
 	r.loaded("each pod is evicted, and loses its volume", 3, func() {
@@ -90,24 +84,24 @@ func (r *release) operate() {
 			r.run("kubectl delete pvc data-" + pod + " --wait=false")
 			r.await("the budget lets "+pod+" go", func() bool {
 				_, err := r.try(`echo '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"` + pod +
-					`"}}' | kubectl create --raw /api/v1/namespaces/default/pods/` + pod + "/eviction -f -")
+					`"}}' | kubectl create --raw /api/v1/namespaces/` + r.namespace + "/pods/" + pod + "/eviction -f -")
 				return err == nil
 			})
 		}
 	})
 	r.loaded("3 to 5", 5, func() {
-		r.follow(upgrade + " --set replicas=5 --wait")
+		r.apply("replicas: 5")
 		r.awaitUse(300)
 	})
 	r.loaded("5 to 3", 3, func() { r.run("kubectl scale statefulset queue --replicas=3") })
 	r.loaded("3 to 5, with an old and a new volume", 5, func() {
 		r.run("kubectl delete pvc data-queue-4")
-		r.run("kubectl scale statefulset queue --replicas=5")
+		r.apply()
 		r.awaitUse(50)
 	})
 	r.loaded("a renewed certificate", 5, func() {
 		old := r.certificate(r.ip + ":443")
-		r.follow(upgrade)
+		r.apply()
 		for ip := range strings.FieldsSeq(r.run("kubectl get pods " + pods + " -o jsonpath={..podIP}")) {
 			r.await(ip+" has renewed", func() bool { return r.certificate(ip+":8080") != old })
 		}
@@ -123,49 +117,49 @@ func (r *release) makeMistakes() {
 	r.refuse(upgrade+" --set replicas=2", "must be at least voters")
 	r.refuse(upgrade+" --set voters=1", "can't lose any")
 
-	const orphan = "kubectl delete statefulset --namespace default queue --cascade=orphan"
+	r.refuse(upgrade+" --set fullnameOverride=other", "would begin with an empty group")
+
+	orphan := "kubectl delete statefulset --namespace " + r.namespace + " queue --cascade=orphan"
 	r.loaded("another size for new volumes", 5, func() {
 		r.refuse(upgrade+" --set storage.size=9Gi", orphan)
 		r.run(orphan)
-		r.run(upgrade + " --set storage.size=9Gi --wait")
+		r.apply("storage: {size: 9Gi}")
 	})
 
-	r.run(upgrade + " --set image=queue:crash")
+	r.apply("image: queue:crash")
 	r.run("kubectl delete pod queue-3 --grace-period=1")
 	r.await("the chart sees that two pods are down", func() bool {
 		out, _ := r.try(upgrade + " --set replicas=3 --dry-run=server")
 		return strings.Contains(out, "queue-3 and queue-4 don't run")
 	})
-	r.run("helm rollback queue") // with --wait, Helm gives up on the pod that is not replaced yet
-	r.run("kubectl rollout status statefulset queue --timeout=15m")
+	r.rollBack()
+	r.awaitPods(5)
 }
 
 // reinstall checks that nothing founds a second group, and that a backup brings the first one back.
 func (r *release) reinstall() {
 	r.follow("helm uninstall queue --wait")
 	r.run("kubectl wait --for=delete pods " + pods + " --timeout=2m")
-	r.refuse(install, "start with replicas=5")
+	r.refuse(upgrade+" --set replicas=3", "start with replicas=5")
 
 	r.run("kubectl delete configmap queue-bootstrap")
-	r.run(strings.Replace(install, "=3", "=5", 1))
+	r.apply()
+	r.follow(rolloutStatus)
 	require.NotEmpty(r, r.run("kubectl get configmap queue-bootstrap -o jsonpath={.data.withheld}"))
 	r.connect()
 	r.load.url = "https://" + r.ip
 	r.load.check()
 
-	r.follow("kubectl exec queue-0 -- raftctl backup - >~/queue.backup")
-	r.loseAllVolumes()
-	r.follow("kubectl exec queue-0 -- raftctl bootstrap")
-	r.run("kubectl rollout status statefulset queue --timeout=15m")
-	r.follow("kubectl exec -i queue-0 -- raftctl restore - --yes <~/queue.backup")
-	r.load.check()
+	r.restoreBackups()
 
 	r.run("helm uninstall queue --wait")
 	r.run("kubectl delete pvc " + pods)
-	r.refuse(install, "its volumes are gone")
+	r.refuse(upgrade, "its volumes are gone")
 	r.follow("kubectl delete pvc,secret,configmap " + pods)
-	r.run(install)
-	r.run(upgrade + " --force-replace --server-side=false") // it drops the ticket
+	r.run("kubectl get pvc queue-backup")
+	r.apply("replicas: 3", "backup: {}")
+	r.follow(rolloutStatus)
+	r.run(unforcedUpgrade + " --force-replace --server-side=false") // it drops the ticket
 	r.loseAllVolumes()
 	r.run("helm uninstall queue")
 }
@@ -173,7 +167,7 @@ func (r *release) reinstall() {
 func (r *release) loseAllVolumes() {
 	r.run("kubectl delete pvc " + pods + " --wait=false")
 	r.run("kubectl delete pods " + pods + " --grace-period=1")
-	r.run(upgrade)
+	r.run(unforcedUpgrade)
 	for _, pod := range []string{"queue-0", "queue-1", "queue-2"} {
 		r.await(pod+" waits for its group", func() bool {
 			out, _ := r.try("kubectl logs " + pod)
@@ -190,12 +184,7 @@ func (r *release) loaded(name string, replicas int, f func()) {
 	r.step(name, func() {
 		r.load.during(func() {
 			f()
-			r.run("kubectl rollout status statefulset queue --timeout=15m")
-			r.await("all pods are ready", func() bool {
-				out, _ := r.try("kubectl get pods " + pods + ` -o 'jsonpath={range .items[*]}` +
-					`{.metadata.deletionTimestamp}{.status.conditions[?(@.type=="Ready")].status},{end}'`)
-				return out == strings.Repeat("True,", replicas)
-			})
+			r.awaitPods(replicas)
 			if replicas == 3 {
 				r.await("the verdict is good", func() bool {
 					_, err := r.try("kubectl exec queue-0 -- raftctl members --check")
@@ -242,11 +231,8 @@ func (r *release) awaitUse(replicas int) {
 }
 
 func (r *release) connect() {
-	authority, err := base64.StdEncoding.DecodeString(
-		r.run(`kubectl get secret queue-tls -o 'jsonpath={.data.ca\.crt}'`))
-	require.NoError(r, err)
-	r.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: r.name + ".default.svc"}
-	require.True(r, r.tls.RootCAs.AppendCertsFromPEM(authority))
+	r.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: r.name + "." + r.namespace + ".svc"}
+	require.True(r, r.tls.RootCAs.AppendCertsFromPEM([]byte(r.run(printAuthorities))))
 	r.ip = r.run("kubectl get service queue -o jsonpath={.spec.clusterIP}")
 	r.await("the Service leads to a pod", func() bool {
 		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", r.ip+":443", r.tls)
@@ -260,48 +246,4 @@ func (r *release) certificate(addr string) string {
 	require.NoError(r, err)
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
-}
-
-// follow runs a command of the manual.
-func (r *release) follow(command string) {
-	r.Helper()
-	require.True(r, strings.Contains(r.manual, command), "the manual lacks: %s", command)
-	r.run(command)
-}
-
-func (r *release) run(command string) string {
-	r.Helper()
-	out, err := r.try(command)
-	require.NoError(r, err, "%s\n%s", command, out)
-	return out
-}
-
-func (r *release) refuse(command, why string) {
-	r.Helper()
-	out, err := r.try(command)
-	require.Error(r, err, command)
-	require.Contains(r, out, why)
-}
-
-func (r *release) try(command string) (string, error) {
-	out, err := exec.Command("sh", "-c", strings.ReplaceAll(command, "queue", r.name)).CombinedOutput()
-	return strings.TrimSpace(string(out)), err
-}
-
-func (r *release) await(what string, holds func() bool) {
-	r.Helper()
-	for end := time.Now().Add(15 * time.Minute); !holds(); time.Sleep(2 * time.Second) {
-		require.True(r, time.Now().Before(end), "waited in vain until %s", what)
-	}
-}
-
-func (r *release) report() {
-	if r.Failed() {
-		out, _ := r.try("kubectl get pods " + pods + "; kubectl exec queue-0 -- raftctl members; " +
-			"kubectl logs --prefix --tail=20 " + pods)
-		r.Log(out)
-	}
-	for line := range strings.Lines(r.table.String()) {
-		fmt.Printf("=== %-8s %s", r.name, line)
-	}
 }

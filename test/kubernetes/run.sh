@@ -12,6 +12,6 @@ for example in queue tenants/server; do
 	$kube image "$name:2" "$out/service" "$out/raftctl"
 	$kube image "$name:crash" "$out/raftctl" # it does not know the flags
 done
+$kube image rclone:1 "$K/conda/bin/rclone"
 go -C test test -c -vet=off -o "$K/out/test" ./kubernetes
-$kube in kubectl label --overwrite namespace default pod-security.kubernetes.io/enforce=restricted
-$kube in "$K/out/test" -inside -test.v -test.parallel 2 -test.timeout 100m "$@"
+$kube in "$K/out/test" -inside -test.v -test.parallel 4 -test.timeout 100m "$@"
