@@ -43,6 +43,7 @@ import (
 //
 // If the flags on the command line are followed by "inspect state", "inspect log" or "inspect verify", Run starts no
 // member. It prints or verifies a backup or the data of a stopped member, and returns. "inspect help" has the details.
+// "inspect" alone, or with an existing path and no such verb, is a usage error.
 func Run[S any](
 	ctx context.Context, c *Config, app *typed.App[S], routes func(*node.Node, *http.ServeMux),
 ) error {

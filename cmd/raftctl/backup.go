@@ -175,7 +175,7 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
 	info, err := f.Stat()
 	isDir := err == nil && info.IsDir()
-	if isDir {
+	if isDir && !backupfile.IsUnpacked(name) {
 		if kept, _ := listKept(name); len(kept) > 0 {
 			f.Close()
 			return nil, failed(errors.New(describeKept(name, kept)), "name one of these files")

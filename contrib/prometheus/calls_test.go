@@ -1,6 +1,7 @@
 package prometheus_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -69,5 +70,16 @@ func TestHostSumsCallsOverItsGroups(t *testing.T) {
 		require.EqualValues(t, 3, s.sum(t, "jraft_query_calls_total", "query", "echo\ufffd"))
 		require.EqualValues(t, 2, s.sum(t, "jraft_undelivered_events", "group", "*"))
 		require.EqualValues(t, 1, s.sum(t, "jraft_undelivered_events", "group", "g2"))
+
+		// A restore takes the gauge back with the state, and leaves the counters alone.
+		var backup bytes.Buffer
+		_, err = n.Backup(t.Context(), &backup)
+		require.NoError(t, err)
+		_, err = emit.Do(t.Context(), n, 1)
+		require.NoError(t, err)
+		require.EqualValues(t, 3, h.Metrics().Undelivered)
+		require.NoError(t, n.Restore(t.Context(), &backup))
+		require.EqualValues(t, 2, h.Metrics().Undelivered)
+		require.EqualValues(t, 7, h.Metrics().Commands["emit"].Calls)
 	})
 }

@@ -11,6 +11,12 @@ import (
 	"strings"
 )
 
+// IsUnpacked reports whether path is a directory into which an archive was unpacked.
+func IsUnpacked(path string) bool {
+	_, err := os.Stat(filepath.Join(path, contentsName))
+	return err == nil
+}
+
 // PackDir writes an archive to w from the directory into which it was unpacked.
 func PackDir(w io.Writer, dir string) error {
 	out := tar.NewWriter(w)

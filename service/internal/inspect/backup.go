@@ -68,7 +68,14 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File
-	if r.path != "-" {
+	switch {
+	case r.path == "-":
+	case backupfile.IsUnpacked(r.path):
+		packed, w := io.Pipe()
+		defer packed.Close()
+		go func() { w.CloseWithError(backupfile.PackDir(w, r.path)) }()
+		in = packed
+	default:
 		if file, err = os.Open(r.path); err != nil {
 			return "", errors.Unwrap(err)
 		}

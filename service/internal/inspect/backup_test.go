@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/typed"
@@ -137,12 +139,60 @@ func TestOwnSnapshotAndOwnCodec(t *testing.T) {
 func TestWrongCommandLines(t *testing.T) {
 	for _, args := range [][]any{
 		{"state"}, {"state", "a", "b"}, {"state", "a", "--before=0"}, {"state", "a", "--from=1"},
-		{"log", "a", "--from=5", "--before=5"}, {"verify", "a", "--before=1"},
+		{"log", "a", "--from=5", "--before=5"}, {"verify", "a", "--before=1"}, {}, {"stat", "."}, {"."},
 	} {
 		require.ErrorAs(t, newShop().inspect(args...).err, new(bridge.WrongSetting), "%v", args)
 	}
 	require.Equal(t, usage, newShop().inspect("help").stdout)
-	require.False(t, IsCommand([]string{"inspect"}) || IsCommand([]string{"inspect", "orders"}))
+}
+
+func TestMistypedCommandStartsNoMember(t *testing.T) {
+	for _, line := range []string{"inspect", "inspect .", "inspect stat -", "inspect --group a state ."} {
+		require.True(t, IsCommand(strings.Fields(line)), line)
+	}
+	for _, line := range []string{"", "inspect orders", "serve ."} {
+		require.False(t, IsCommand(strings.Fields(line)), line)
+	}
+}
+
+func TestUnpackedArchive(t *testing.T) {
+	a, dir := newShop(), t.TempDir()
+	contents := `{"version":1, "cluster":"shops", "groups":["default"]}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "groups.json"), []byte(contents), 0o600))
+	require.ErrorContains(t, a.inspect("verify", dir).err, "lacks the backup of this group")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "000001-default.backup"), backupOf(t, a, "tea"), 0o600))
+	require.NoError(t, a.inspect("verify", dir).err)
+	require.Equal(t, map[string]int{"tea": 1}, a.inspect("state", dir).stock(t))
+}
+
+func TestFileOfAMemberPointsToItsDirectory(t *testing.T) {
+	a, dir := newShop(), t.TempDir()
+	n := start(t, a.App, dir)
+	do(t, n, a.add.Encode("tea"))
+	backUp(t, n)
+	require.NoError(t, n.Stop(t.Context()))
+	for _, pattern := range []string{"log", "log/*.seg", "snapshot/*/state"} {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		require.NotEmpty(t, paths, pattern)
+		require.ErrorContains(t, a.inspect("state", paths[0]).err, "name its whole data directory, "+dir)
+	}
+}
+
+func TestSuccessfulRestoreIsNotCalledAbandoned(t *testing.T) {
+	a, dir := newShop(), t.TempDir()
+	n := start(t, a.App, dir)
+	do(t, n, a.add.Encode("tea"))
+	require.NoError(t, n.Restore(t.Context(), bytes.NewReader(backUp(t, n))))
+	require.NoError(t, n.Stop(t.Context()))
+	log := a.inspect("log", dir).stdout
+	require.Contains(t, log, "tries a backup")
+	require.Contains(t, log, "replaces the state")
+	require.NotContains(t, log, "abandoned")
+
+	text, err := describeChunk((&message.RestoreChunk{ID: 1, Abandon: true}).Encode())
+	require.NoError(t, err)
+	require.Contains(t, text, "abandoned")
 }
 
 func FuzzBackup(f *testing.F) {

@@ -12,13 +12,16 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -50,12 +53,26 @@ type Program struct {
 	Stdout, Stderr io.Writer
 }
 
-// IsCommand reports whether the words after a program's flags are for [Program.Run]. The word "inspect" alone does not
-// suffice, because a program may have arguments of its own.
+var helpWords = []string{"help", "-h", "-help", "--help"}
+
+// IsCommand reports whether the words after a program's flags are for [Program.Run].
+//
+// A program may have arguments of its own, such as "inspect orders". But an operator who forgets or misspells the verb
+// must not start a member, which would change its data and ring alarms. So "inspect" also counts if it stands alone, or
+// if any later word is an input that exists.
 func IsCommand(args []string) bool {
-	return len(args) >= 2 && args[0] == "inspect" &&
-		slices.Contains([]string{"state", "log", "verify", "help", "-h", "-help", "--help"}, args[1])
+	if len(args) == 0 || args[0] != "inspect" {
+		return false
+	}
+	isInput := func(word string) bool {
+		_, err := os.Stat(word)
+		return word == "-" || !errors.Is(err, os.ErrNotExist)
+	}
+	return len(args) == 1 || slices.Contains([]string{"state", "log", "verify"}, args[1]) ||
+		slices.Contains(helpWords, args[1]) || slices.ContainsFunc(args[1:], isInput)
 }
+
+var errNoVerb = errors.New(`need "state", "log" or "verify", and then a path`)
 
 // request is one run of the command.
 type request struct {
@@ -70,6 +87,9 @@ type request struct {
 
 // Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
 func (p Program) Run(ctx context.Context, args []string) error {
+	if len(args) == 1 {
+		return bridge.Setting(fmt.Errorf(`inspect: %w; see "inspect help"`, errNoVerb))
+	}
 	r := &request{Program: p, ctx: ctx, verb: args[1]}
 	r.out = bufio.NewWriterSize(contextWriter{ctx, p.Stdout}, 64<<10)
 	err := r.parse(args[2:])
@@ -85,9 +105,22 @@ func (p Program) Run(ctx context.Context, args []string) error {
 		err = flushed
 	}
 	if err != nil {
-		return printableError{fmt.Errorf("inspect %s: %s: %w", r.verb, r.path, err)}
+		return printableError{fmt.Errorf("inspect %s: %s: %w%s", r.verb, r.path, err, pathHint(r.path))}
 	}
 	return nil
+}
+
+// pathHint returns advice for a path that is inside a data directory, and otherwise an empty string. Without the
+// advice, the error about a healthy snapshot file or log segment would only say that it is a corrupt backup.
+func pathHint(path string) string {
+	dir, err := filepath.Abs(path)
+	for err == nil && path != "-" && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		if segments, _ := fs.Glob(os.DirFS(dir), "log/log-*.seg"); len(segments) > 0 {
+			return "; a member's own files can't be read one by one, so name its whole data directory, " + dir
+		}
+	}
+	return ""
 }
 
 // parse accepts flags before and after the path.
@@ -104,7 +137,10 @@ func (r *request) parse(args []string) error {
 		set.Func("before", "", setIndex(&r.before))
 	case "verify":
 	default:
-		return flag.ErrHelp
+		if slices.Contains(helpWords, r.verb) {
+			return flag.ErrHelp
+		}
+		return errNoVerb
 	}
 	var paths []string
 	for {
@@ -144,7 +180,7 @@ func (r *request) run() error {
 		if err != nil {
 			return errors.Unwrap(err) // the caller names the path
 		}
-		isDir = info.IsDir()
+		isDir = info.IsDir() && !backupfile.IsUnpacked(r.path)
 	}
 	switch {
 	case r.verb == "state" && r.Machine == nil:

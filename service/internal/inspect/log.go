@@ -188,6 +188,9 @@ func describeChunk(data []byte) (string, error) {
 		return "", err
 	case c.Number == message.RestorePadding:
 		return "padding up to the index of a backup", nil
+	case c.Number == 0 && len(c.Data) == 0 && !c.Abandon, c.Number == 1 && c.Abandon:
+		// These two entries precede every restore. The entry that really abandons a restore has the number 0.
+		return "one member tries a backup, which changes no state", nil
 	case c.Abandon:
 		return "the restore is abandoned", nil
 	case c.Last:
