@@ -219,6 +219,13 @@ step_arm64() {
     GOARCH=arm64 CGO_ENABLED=0 gotest -short -run . -timeout 2h -exec qemu-aarch64-static ${ARM64_PACKAGES:-"${portable[@]}"}
 }
 
+# Builds deploy/Dockerfile without a registry, and runs the image's programs.
+step_image() {
+    command -v buildah >/dev/null || install_in_ci buildah
+    command -v buildah >/dev/null && [[ $(id -u) == 0 ]] || skip 'it needs buildah, and root'
+    cd test && gotest -run '^TestDockerfile$' -timeout 30m ./deploy -image
+}
+
 # The Helm chart on a Kubernetes from packages, which has namespaces of its own and no route out.
 step_kubernetes() {
     local kube=test/kubernetes/kube.sh lacks
