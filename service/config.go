@@ -50,6 +50,9 @@ type Config struct {
 	// PlainHTTP serves HTTP instead of HTTPS, also beyond loopback and with TLS. Use it behind a proxy
 	// that terminates TLS, on a network that you trust with the Password.
 	PlainHTTP bool
+	// CompressRaft compresses entries and snapshots between the members that set it; see
+	// [tcptransport.WithCompression].
+	CompressRaft bool
 
 	// Password guards the routes below /raft/, except the probes. Requests send it as a bearer token,
 	// or by HTTP Basic authentication with any user name. It does not guard the program's own routes.
@@ -87,7 +90,7 @@ type Config struct {
 
 	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
 	// the label [admin.URLLabel] unless they are set. A Transport of your own takes the place of
-	// Addr and Listen, and its TLS is up to you. The default Logger is [slog.Default].
+	// Addr and Listen, and its TLS and compression are up to you. The default Logger is [slog.Default].
 	//
 	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed, unless that would block
 	// commands for more than 50 ms. A negative VerifyInterval disables the comparisons.
@@ -121,6 +124,9 @@ func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transpor
 	}
 	if c.TLS != "" {
 		own = append(own, tcptransport.WithTLSFiles(c.tlsFiles()))
+	}
+	if c.CompressRaft {
+		own = append(own, tcptransport.WithCompression())
 	}
 	return tcptransport.Listen(cmp.Or(c.Listen, c.addr()), append(own, opts...)...)
 }

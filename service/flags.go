@@ -28,6 +28,7 @@ import (
 //	--tls                 the directory with tls.crt, tls.key and ca.crt
 //	--plain-raft          let members talk beyond loopback without TLS
 //	--plain-http          serve HTTP instead of HTTPS, also beyond loopback
+//	--compress-raft       compress entries and snapshots between the members that have this flag
 //	--seeds               the --addr of the first machines, with commas; otherwise a group of one
 //	--seed-name           instead of --seeds, a name:port that resolves to all machines
 //	--voters              how many members vote; default 3
@@ -114,6 +115,8 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 	f.BoolVar(&c.PlainRaft, "plain-raft", c.PlainRaft, "let members talk beyond loopback without TLS")
 	f.BoolVar(&c.PlainHTTP, "plain-http", c.PlainHTTP,
 		"serve HTTP instead of HTTPS, also beyond loopback")
+	f.BoolVar(&c.CompressRaft, "compress-raft", c.CompressRaft,
+		"compress entries and snapshots between the members that have this flag")
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
 		"`time` after which a client's request fails; 0: never")

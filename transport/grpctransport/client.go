@@ -122,7 +122,7 @@ func (c *caller) Call(ctx context.Context, wire, buffer []byte) ([]byte, mesh.Gr
 	in := replyIn{buffer: buffer}
 	ctx = metadata.NewOutgoingContext(ctx, c.hello)
 	err := c.cc.Invoke(ctx, callMethod, &request{wire}, &in, callCodec(), grpc.WaitForReady(false),
-		grpc.MaxCallRecvMsgSize(c.o.shared.MaxMessageBytes), grpc.Header(&header), grpc.Trailer(&trailer),
+		grpc.MaxCallRecvMsgSize(c.o.shared.MaxReplyBytes()), grpc.Header(&header), grpc.Trailer(&trailer),
 		grpc.Peer(&p))
 	if err != nil {
 		decoded := decodeRefusal(err, trailer)

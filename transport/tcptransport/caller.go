@@ -35,7 +35,7 @@ type call struct {
 }
 
 func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error) {
-	r := newCaller(c.o.MaxMessageBytes)
+	r := newCaller(c.o.MaxReplyBytes())
 	r.wg.Go(func() {
 		d, err := c.dial(r.ctx, to, hello)
 		if err != nil {

@@ -108,6 +108,16 @@ func WithQueueBytes(n int) Option {
 	return shared(mesh.WithQueueBytes(n))
 }
 
+// WithCompression compresses entries, forwarded commands and snapshots between this process and every peer that also has
+// this option. Other peers, including those of earlier releases, are sent the data as it is. Heartbeats and votes are never
+// compressed, and neither is data that does not shrink. All limits apply to the uncompressed size.
+//
+// Compression costs CPU time, so use it where the link is slow, or its traffic is billed. Despite TLS, someone who can both
+// submit commands and watch the size of the traffic may be able to guess secrets in other commands.
+func WithCompression() Option {
+	return shared(mesh.WithCompression())
+}
+
 // WithLogger sets the logger. With nil nothing is logged. By default warnings and errors go to
 // [slog.Default].
 func WithLogger(l *slog.Logger) Option {

@@ -19,7 +19,7 @@ type Stats struct {
 	Dropped uint64
 }
 
-// PeerStats counts the messages to and from one peer address.
+// PeerStats counts the messages to and from one peer address. With [WithCompression], it counts their compressed bytes.
 type PeerStats struct {
 	// Sent messages were passed to a connection. Some may have been lost with a broken connection.
 	Sent, SentBytes uint64

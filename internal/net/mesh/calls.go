@@ -196,6 +196,9 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 	if cc.renewAt.Load() == 0 {
 		cc.renewAt.Store(time.Now().Add(renewalDelay(firstExpiry(g.Header, &identity))).UnixNano())
 	}
+	if r.Kind == transport.SnapshotRequest && t.o.compressesWith(g.Header) {
+		return decodeReply(r.ReplyBuffer, reply, t.o.MaxMessageBytes)
+	}
 	return reply, nil
 }
 
@@ -213,7 +216,7 @@ func (c *calls) acquire(cluster string) (*callConn, error) {
 	}
 	if c.conn == nil {
 		t := c.peer.t
-		cc, err := t.carrier.NewCaller(c.peer.route(), newHello(cluster, t.Addr()))
+		cc, err := t.carrier.NewCaller(c.peer.route(), t.newHello(cluster))
 		if err != nil {
 			return nil, err
 		}

@@ -25,7 +25,10 @@ const (
 	flagPing    = 1 // the receiver must answer with a pong
 	flagPong    = 2
 	flagPartial = 4 // set in a pong if only part of a frame has arrived so far
-// Flags 8 and 16 are used by grpctransport.
+
+	// flagCompressed means that the messages are compressed together; see deflate.go. It is defined only on a stream
+	// whose ends have agreed on compression. Flags 8 and 16 are used by grpctransport.
+	flagCompressed = 32
 )
 
 // LargeBytes is the size above which a frame may take long to arrive on a slow link. A carrier reports the progress
@@ -38,11 +41,20 @@ type Outgoing struct {
 	Msgs  []raft.Message
 	Bytes int  // an upper bound on the encoded size of Msgs, including their length prefixes
 	Whole bool // the frame must not be split into pieces, because the receiver is of protocol revision 0
+
+	// compressed, if it is not nil, is sent in place of Msgs. Bytes is then its length.
+	compressed *[]byte
 }
 
 // Append appends the frame's encoding to b. It adds at most FrameHeadBytes + f.Bytes bytes.
 func (f *Outgoing) Append(b []byte) []byte {
-	b = append(b, FrameVersion, f.Flags)
+	if f.compressed != nil {
+		return append(append(b, FrameVersion, f.Flags|flagCompressed), *f.compressed...)
+	}
+	return f.appendMessages(append(b, FrameVersion, f.Flags))
+}
+
+func (f *Outgoing) appendMessages(b []byte) []byte {
 	for i := range f.Msgs {
 		at := len(b)
 		b = transport.Encode(append(b, 0, 0, 0, 0), &f.Msgs[i])
@@ -61,6 +73,8 @@ type Incoming struct {
 	Flags           byte
 	MaxMessageBytes int
 	registry        *transport.Registry // may be nil
+	// inflater is nil unless the ends of the stream have agreed on compression.
+	inflater *inflater
 
 	Msgs         []raft.Message
 	Bytes        int
@@ -82,6 +96,14 @@ func (f *Incoming) Decode(r io.Reader, size int) error {
 			f.head[0], FrameVersion)
 	}
 	f.Flags, f.Bytes = f.head[1], size
+	if f.inflater != nil && f.Flags&flagCompressed != 0 {
+		return f.decodeCompressed(r)
+	}
+	return f.decodeMessages(r, size)
+}
+
+// decodeMessages reads the messages of an uncompressed frame of size bytes, whose header has been read.
+func (f *Incoming) decodeMessages(r io.Reader, size int) error {
 	for at := FrameHeadBytes; at < size; {
 		if _, err := io.ReadFull(r, f.head[:]); err != nil {
 			return fmt.Errorf("%w: frame of %d bytes ends inside a length", raft.ErrCorrupt, size)

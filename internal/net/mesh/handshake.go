@@ -36,16 +36,23 @@ const (
 	keyRevision = "jraft-revision" // the newest protocol revision that the receiving side of a stream understands
 	keyLane     = "jraft-lane"
 
+	// keyCompression lists the methods of compression that the sender of the handshake uses.
+	keyCompression     = "jraft-compression"
+	compressionDeflate = "deflate"
+
 	laneControl = "control"
 	laneBulk    = "bulk"
 
 	maxAddrBytes = 256
 )
 
-func newHello(cluster, addr string) Header {
+func (t *Transport) newHello(cluster string) Header {
 	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyCluster: {cluster}}
-	if addr != "" {
+	if addr := t.Addr(); addr != "" {
 		h.set(keyAddr, addr)
+	}
+	if t.o.compression {
+		h.set(keyCompression, compressionDeflate)
 	}
 	return h
 }
@@ -85,6 +92,8 @@ type Remote struct {
 	lane    string
 	conn    *Conn // nil if the connection is not from Transport.Limit
 	peer    *peer // the peer for the address that the remote process advertises; may be nil
+	// compresses is true if both processes use compression.
+	compresses bool
 }
 
 // Authenticate checks the peer's certificate, and then its header. conn is nil if the connection
@@ -94,7 +103,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 	if !ok {
 		return nil, ErrNoCluster
 	}
-	r = &Remote{cluster: cluster, lane: single(g.Header, keyLane), conn: conn}
+	r = &Remote{cluster: cluster, lane: single(g.Header, keyLane), conn: conn, compresses: t.o.compressesWith(g.Header)}
 	if r.identity, err = t.o.identify(g.TLS, cluster); err == nil {
 		err = verifyHello(g.Header, cluster)
 	}
@@ -127,7 +136,11 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 
 // Welcome returns the handshake header with which to answer an authenticated peer.
 func (t *Transport) Welcome(r *Remote) Header {
-	h := newHello(r.cluster, t.Addr())
+	h := t.newHello(r.cluster)
+	if !r.compresses {
+		// The answer states what was agreed, in case a proxy has dropped the peer's offer.
+		delete(h, keyCompression)
+	}
 	if r.ids != nil {
 		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))
 	}

@@ -57,6 +57,9 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 
 func (in *inbound) receive() error {
 	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry}
+	if in.compresses && in.lane == laneBulk {
+		f.inflater = new(inflater)
+	}
 	finished := false
 	defer func() { in.onEnd(finished) }()
 	for {

@@ -50,6 +50,10 @@ func (l *lane) sendNow() bool {
 	if !ok || l.queue.size() > LargeBytes {
 		return false
 	}
+	if s.compressor != nil && l.queue.size() >= minCompressedBytes {
+		// Leave compression to the lane's goroutine, because the caller also sends heartbeats and votes.
+		return false
+	}
 	if l.fill(s, 0, LargeBytes) {
 		s.unfinished = !eager.TrySend(&l.frame)
 		l.count(nil)
@@ -114,6 +118,10 @@ func (l *lane) sendFrame(s *outbound, flags byte) error {
 	defer l.writing.Unlock()
 	if !l.fill(s, flags, frameBytes) && !s.unfinished {
 		return nil
+	}
+	if s.compressor != nil {
+		s.compressor.compress(&l.frame)
+		defer l.frame.release()
 	}
 	err := s.stream.Send(&l.frame)
 	s.unfinished = err != nil

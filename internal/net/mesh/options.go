@@ -34,6 +34,7 @@ type Options struct {
 	listener        net.Listener // if nil, Listen opens a TCP port
 	MaxMessageBytes int
 	queueBytes      int
+	compression     bool
 	Logger          *slog.Logger
 	Times           Times
 	errs            []error // errors about invalid options, which New returns
@@ -181,6 +182,11 @@ func WithMaxMessageBytes(n int) Option {
 // WithQueueBytes limits the size of the entries and commands that are queued for one peer.
 func WithQueueBytes(n int) Option {
 	return func(o *Options) { o.queueBytes = n }
+}
+
+// WithCompression compresses entries and snapshots for the peers that also have this option.
+func WithCompression() Option {
+	return func(o *Options) { o.compression = true }
 }
 
 // WithLogger sets the logger.

@@ -23,6 +23,8 @@ type outbound struct {
 	// lane.writing guards the following fields.
 	used       bool // the stream has carried a message since the last ping
 	unfinished bool // TrySend has written only part of a frame
+	// compressor is nil unless this is a bulk stream whose ends have agreed on compression.
+	compressor *frameCompressor
 }
 
 // connect makes a connection and starts the stream.
@@ -109,7 +111,7 @@ func (s *outbound) open() error {
 	if !ok {
 		return ErrNoCluster
 	}
-	hello := newHello(cluster, t.Addr())
+	hello := t.newHello(cluster)
 	hello.set(keyLane, s.l.name)
 	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.route(), hello)
 	if err != nil {
@@ -125,6 +127,9 @@ func (s *outbound) open() error {
 	s.peer, err = t.o.identify(g.TLS, cluster)
 	s.revision = min(revisionOf(g.Header), t.o.revision)
 	s.expires = firstExpiry(g.Header, &s.peer)
+	if s.l.name == laneBulk && t.o.compressesWith(g.Header) {
+		s.compressor = newFrameCompressor()
+	}
 	return err
 }
 

@@ -33,6 +33,11 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 			return fmt.Errorf("%w: reply of %d bytes, at most %d are allowed", raft.ErrTooLarge,
 				len(reply), t.o.MaxMessageBytes)
 		}
+		if req.Kind == transport.SnapshotRequest && r.compresses {
+			encoded, releaseEncoded := encodeReply(reply)
+			release()
+			return send(ctx, encoded, releaseEncoded)
+		}
 		return send(ctx, reply, release)
 	})
 }

@@ -23,7 +23,10 @@ import (
 	"github.com/jraft-go/jraft/transport/transporttest"
 )
 
-func TestTransportConformance(t *testing.T) {
+func TestTransportConformance(t *testing.T)                { checkConformance(t, notCompressing) }
+func TestTransportConformanceWithCompression(t *testing.T) { checkConformance(t, compressing) }
+
+func checkConformance(t *testing.T, option mesh.Option) {
 	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var opened sync.Map
@@ -34,7 +37,7 @@ func TestTransportConformance(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
 		})
 		transporttest.Run(t, func(t *testing.T) transport.Transport {
-			tr := via.open(t, local, onlyOpened)
+			tr := via.open(t, local, onlyOpened, option)
 			opened.Store(tr.Addr(), true)
 			return tr
 		})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -80,6 +81,18 @@ func Heartbeat(round uint64) []raft.Message {
 func Bulk(bytes int) []raft.Message {
 	e, _ := raft.MakeEntry(nil, 7, 1, raft.EntryCommand, make([]byte, bytes))
 	return []raft.Message{MessageTo("g", &message.AppendEntries{Entries: []raft.Entry{e}})}
+}
+
+// Command returns a message that forwards one command.
+func Command(data []byte) []raft.Message {
+	return []raft.Message{MessageTo("g", &message.Propose{Sender: 1, Seq: 1, Commands: []message.Command{{Data: data}}})}
+}
+
+// Noise returns bytes that don't compress. They are the same in every call.
+func Noise(bytes int) []byte {
+	b := make([]byte, bytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
 }
 
 // Patience is the timeout of every wait. It can be generous, because only a failing test waits that long.

@@ -1,0 +1,145 @@
+package mesh
+
+import (
+	"bytes"
+	"compress/flate"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Two processes compress only if both have the option WithCompression, which each announces in the handshake. They then
+// compress the frames of their bulk streams, and the replies to snapshot requests. Control streams are never compressed.
+
+const (
+	// minCompressedBytes is the size below which frames and replies are not worth compressing.
+	minCompressedBytes = 128
+	// frameLevel is the fastest level of package flate that matches against the whole history, and that can send a
+	// small frame without a Huffman table.
+	frameLevel = 2
+	// maxSkippedFrames limits how many frames are sent uncompressed after a frame that did not shrink.
+	maxSkippedFrames = 64
+)
+
+// scratch pools the buffers for data that is being compressed or decompressed.
+var scratch Buffers
+
+// compressesWith reports whether both this process and the sender of a handshake use compression.
+func (o *Options) compressesWith(peer Header) bool {
+	return o.compression && slices.Contains(peer[keyCompression], compressionDeflate)
+}
+
+// frameCompressor compresses the frames of one stream. It backs off exponentially while they don't shrink, so that
+// encrypted commands cost little CPU time.
+type frameCompressor struct {
+	deflater *deflater
+	// skip is how many frames are sent uncompressed before the next attempt.
+	skip int
+	// backoff is the value that skip gets if the next attempt fails.
+	backoff int
+}
+
+func newFrameCompressor() *frameCompressor {
+	return &frameCompressor{deflater: newDeflater(frameLevel)}
+}
+
+// compress turns f into a compressed frame, unless its messages don't shrink. The caller must send f, because later
+// frames may refer to it, and then call f.release.
+func (c *frameCompressor) compress(f *Outgoing) {
+	if f.Bytes < minCompressedBytes {
+		return
+	}
+	if c.skip > 0 {
+		c.skip--
+		return
+	}
+	plain, compressed := scratch.Get(f.Bytes), scratch.Get(f.Bytes)
+	defer scratch.Put(plain)
+	var shrunk bool
+	if *compressed, shrunk = c.deflater.compress((*compressed)[:0], f.appendMessages((*plain)[:0])); !shrunk {
+		scratch.Put(compressed)
+		c.skip, c.backoff = c.backoff, min(2*c.backoff+1, maxSkippedFrames)
+		return
+	}
+	c.backoff = 0
+	f.compressed, f.Bytes = compressed, len(*compressed)
+}
+
+// release frees the compressed messages of a frame that has been sent, if it has any.
+func (f *Outgoing) release() {
+	if f.compressed != nil {
+		scratch.Put(f.compressed)
+		f.compressed = nil
+	}
+}
+
+// decodeCompressed reads the messages of a compressed frame, whose header has been read.
+func (f *Incoming) decodeCompressed(r io.Reader) error {
+	compressed, plain := scratch.Get(f.Bytes-FrameHeadBytes), scratch.Get(f.Bytes)
+	defer scratch.Put(compressed)
+	defer scratch.Put(plain)
+	if _, err := io.ReadFull(r, *compressed); err != nil {
+		return fmt.Errorf("%w: compressed frame of %d bytes: %v", raft.ErrCorrupt, f.Bytes, err)
+	}
+	messages, err := f.inflater.decompress(*plain, *compressed, MaxFrameBytes(f.MaxMessageBytes)-FrameHeadBytes)
+	if err != nil {
+		return err
+	}
+	*plain = messages
+	return f.decodeMessages(bytes.NewReader(messages), FrameHeadBytes+len(messages))
+}
+
+// Between processes that compress, the reply to a snapshot request begins with a byte that says how the rest is encoded.
+const (
+	replyHeadBytes  = 1
+	replyPlain      = 0
+	replyCompressed = 1
+)
+
+// MaxReplyBytes returns the size of the largest reply that a carrier must accept.
+func (o *Options) MaxReplyBytes() int {
+	if o.compression {
+		return replyHeadBytes + o.MaxMessageBytes
+	}
+	return o.MaxMessageBytes
+}
+
+// replyDeflaters pools deflaters without a history, because replies may arrive in any order. They use the fastest level,
+// which passes quickly over data that does not shrink.
+var replyDeflaters = sync.Pool{New: func() any { return newDeflater(flate.BestSpeed) }}
+
+// encodeReply encodes a reply for a process that compresses. The result does not refer to reply, and is valid until
+// release is called.
+func encodeReply(reply []byte) (encoded []byte, release func()) {
+	b := scratch.Get(replyHeadBytes + len(reply))
+	shrunk := false
+	if len(reply) >= minCompressedBytes {
+		d := replyDeflaters.Get().(*deflater)
+		encoded, shrunk = d.compress(append((*b)[:0], replyCompressed), reply)
+		d.clearHistory()
+		replyDeflaters.Put(d)
+	}
+	if !shrunk {
+		encoded = append(append((*b)[:0], replyPlain), reply...)
+	}
+	return encoded, func() { scratch.Put(b) }
+}
+
+// decodeReply reverses encodeReply, and refuses to decompress more than limit bytes. It returns the reply in buffer if it
+// fits. The slices buffer and encoded may overlap.
+func decodeReply(buffer, encoded []byte, limit int) ([]byte, error) {
+	if len(encoded) < replyHeadBytes || encoded[0] > replyCompressed {
+		return nil, fmt.Errorf("%w: reply of %d bytes has no known encoding", raft.ErrCorrupt, len(encoded))
+	}
+	rest := encoded[replyHeadBytes:]
+	if encoded[0] == replyPlain {
+		return append(buffer[:0], rest...), nil
+	}
+	compressed := scratch.Get(len(rest))
+	defer scratch.Put(compressed)
+	copy(*compressed, rest)
+	return new(inflater).decompress(buffer, *compressed, limit)
+}
