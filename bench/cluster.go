@@ -77,10 +77,11 @@ func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 		return peer{}, err
 	}
 	c.members = append(c.members, p)
-	if there+back == 0 {
+	if there+back == 0 && o.bandwidth == 0 {
 		return peer{ID: p.id, Addr: p.addr}, nil
 	}
 	const others = "others"
+	c.network.SetUplink(others, o.bandwidth)
 	c.network.SetDelay(others, p.id, there)
 	c.network.SetDelay(p.id, others, back)
 	addr, err := c.network.Listen(others, p.id, p.addr)

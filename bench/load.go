@@ -70,6 +70,7 @@ func (l *load) run(c *client, seed uint64) {
 	for i := range command {
 		command[i] = byte(chance.Uint32())
 	}
+	pool := commandPools[l.cell.Kind]
 	read := l.system.read
 	if s, ok := l.system.(*jraft); ok && l.cell.Kind == kindLease {
 		read = s.readByLease
@@ -81,6 +82,9 @@ func (l *load) run(c *client, seed uint64) {
 			return
 		}
 		reads := l.cell.onlyReads() || l.cell.Kind == kindMixed && chance.IntN(10) > 0
+		if pool != nil {
+			command = pool().next()
+		}
 		begin := time.Now()
 		if reads {
 			c.err = read()

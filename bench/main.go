@@ -63,6 +63,12 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.sustain {
 		return runSustain(o, out, progress)
 	}
+	if o.compress {
+		return runCompression(o, out, progress)
+	}
+	if o.refill {
+		return runRefill(o, out, progress)
+	}
 	return runAll(o, out, progress)
 }
 

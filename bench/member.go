@@ -65,6 +65,9 @@ const (
 	opSum      = "sum"
 	opVerify   = "verify"
 	opPin      = "pin" // times Snapshot of the state machine; no command may run meanwhile
+
+	// opTune sets Snapshot.BytesPerSecond to request.Bytes, and makes the member keep no trailing entries.
+	opTune = "tune"
 )
 
 func unknown(r request) error { return fmt.Errorf("unknown request %q", r.Op) }

@@ -2,7 +2,11 @@
 
 package main
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/jraft-go/jraft/transport"
+)
 
 // The script build-baseline compiles this program against an older library. This file has stubs for the systems that
 // need the current library.
@@ -12,3 +16,5 @@ var errOlder = errors.New("a baseline only runs " + nameJraft)
 func newKVServer(memberOptions) (system, error)   { return nil, errOlder }
 func newRetryingClients() (system, error)         { return nil, errOlder }
 func newBulkMember(memberOptions) (system, error) { return nil, errOlder }
+
+func (wire) listenDeflate(string) (transport.Transport, error) { return nil, errOlder }

@@ -33,6 +33,8 @@ type options struct {
 	servers    bool
 	large      bool
 	sustain    bool
+	compress   bool
+	refill     bool
 	writes     uint64
 	keys       []int
 	etcd       string
@@ -42,6 +44,9 @@ type options struct {
 	before     string
 	write      string
 	command    string // the command line that the report shows
+
+	// bandwidth limits the messages of all members together, in bytes per second. Zero means no limit.
+	bandwidth int
 }
 
 func parseOptions(args []string, usage io.Writer) (o options, err error) {
@@ -83,11 +88,11 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
 	}
 	reports := len(slices.DeleteFunc([]bool{
-		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large, o.sustain,
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large, o.sustain, o.compress, o.refill,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || o.write != "" && reports == 0 {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
-			"-large and -sustain; -write needs one")
+			"-large, -sustain, -compression and -refill; -write needs one")
 	}
 	if o.keys, err = parseNumbers(*keys); err != nil {
 		return o, err
@@ -123,6 +128,10 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"snapshots and restarts, and fail after an election or a failed write")
 	f.BoolVar(&o.sustain, "sustain", false, "instead, load a typed service through package client with more idempotency "+
 		"keys than its table holds, kill its leader, and fail if a write is refused or applied twice")
+	f.BoolVar(&o.compress, "compression", false, "instead, write JSON and random bytes without and with compression, "+
+		"at 10 Mbit/s and on loopback; -cells sets only the number of clients")
+	f.BoolVar(&o.refill, "refill", false, "instead, let an empty member of a typed service catch up beside a light load, "+
+		"at the default rate and at a fixed one")
 	f.Uint64Var(&o.writes, "writes", defaultKeyLimit+defaultKeyLimit/10, "with -sustain: how many writes")
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
@@ -150,7 +159,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 			o.command += " -baseline " + filepath.Base(o.baseline)
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower", "servers", "large", "sustain":
+		case "peers", "timeline", "regions", "follower", "servers", "large", "sustain", "compression", "refill":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -177,6 +186,10 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{"keys": "200000,2000000", "cells": "128x64"}
 	case o.sustain:
 		defaults = map[string]string{"cells": "k128x256"}
+	case o.compress:
+		defaults = map[string]string{"systems": nameTCP, "cells": "0x64", "time": "3s"}
+	case o.refill:
+		defaults = map[string]string{"keys": "1000000", "cells": "128x8", "time": "3s"}
 	case o.regions:
 		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:

@@ -20,6 +20,10 @@ func doOnNode(n *node.Node, r request) (a answer, err error) {
 		}
 	case opSnapshot:
 		_, err = n.Snapshot(context.Background())
+	case opTune:
+		t := n.Tuning()
+		t.Snapshot.BytesPerSecond, t.Snapshot.TrailingEntries = r.Bytes, -1
+		err = n.Tune(t)
 	default:
 		err = unknown(r)
 	}

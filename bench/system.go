@@ -103,7 +103,7 @@ func newSystem(name string) (system, error) {
 		return &ideal{disk: &ring{}}, nil
 	case nameIdealAppend:
 		return &ideal{disk: &grown{}}, nil
-	case nameJraft, nameTCP, nameTLS, nameTCPTLS:
+	case nameJraft, nameTCP, nameTLS, nameTCPTLS, nameJraft + suffixDeflate, nameTCP + suffixDeflate:
 		return &jraft{wire: wires[name]}, nil
 	case nameHashicorp:
 		return &hashicorp{}, nil

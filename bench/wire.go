@@ -15,15 +15,22 @@ import (
 )
 
 // wire is how members of this library reach each other.
-type wire struct{ tcp, tls bool }
+type wire struct{ tcp, tls, deflate bool }
+
+// suffixDeflate ends the name of a system whose members compress.
+const suffixDeflate = "-deflate"
 
 var wires = map[string]wire{
 	nameJraft: {}, nameTCP: {tcp: true}, nameTLS: {tls: true}, nameTCPTLS: {tcp: true, tls: true},
+	nameJraft + suffixDeflate: {deflate: true}, nameTCP + suffixDeflate: {tcp: true, deflate: true},
 }
 
 const anyPort = "127.0.0.1:0"
 
 func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
+	if w.deflate {
+		return w.listenDeflate(addr)
+	}
 	var config *tls.Config
 	if w.tls {
 		if config, err = mutualTLS(id); err != nil {

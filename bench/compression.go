@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"strings"
+)
+
+// compressionLinks are the networks that -compression measures.
+var compressionLinks = []struct {
+	label          string
+	bytesPerSecond int
+}{{"10 Mbit/s", 10_000_000 / 8}, {"loopback", 0}}
+
+// runCompression measures the first system without and with compression, on each link and with each kind of command.
+func runCompression(o options, out, progress io.Writer) error {
+	off := o.systems[0]
+	on := off + suffixDeflate
+	if !wires[on].deflate {
+		return fmt.Errorf("-compression is for -systems %s or %s", nameTCP, nameJraft)
+	}
+	clients, bytes := o.cells[0].Clients, commandPools[kindJSON]().meanBytes()
+	o.systems, o.cells = []string{off, on}, []cell{{kindJSON, bytes, clients}, {kindRandom, bytes, clients}}
+	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
+	lines := []string{
+		"| link | commands x clients | writes per second: off, on | ratio | p99 in ms: off, on | CPU time per write in us: off, on |",
+		"|---|---|---|---|---|---|",
+	}
+	for _, link := range compressionLinks {
+		fmt.Fprintln(progress, link.label)
+		o.bandwidth = link.bytesPerSecond
+		all, err := measureLink(o)
+		if err != nil {
+			return fmt.Errorf("%s: %w", link.label, err)
+		}
+		p := comparison{all: all}
+		for _, c := range o.cells {
+			lines = append(lines, fmt.Sprintf("| %s | %v | %s; %s | %.2f | %.1f; %.1f | %.0f; %.0f |", link.label, c,
+				thousands(p.median(c, off, opsPerSecond)), thousands(p.median(c, on, opsPerSecond)),
+				p.ratio(c, on, off, opsPerSecond), p.median(c, off, p99)/1000, p.median(c, on, p99)/1000,
+				p.median(c, off, cpu), p.median(c, on, cpu)))
+		}
+	}
+	where.idle = min(where.idle, idleShare())
+	return section{name: "compression", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}.show(o, out)
+}
+
+// measureLink starts a group of each system, measures the groups in interleaved rounds, and removes their data.
+func measureLink(o options) (all []measurement, err error) {
+	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+		return nil, err
+	}
+	var groups []*cluster
+	defer func() {
+		for _, g := range groups {
+			err = errors.Join(err, g.stop())
+		}
+		err = errors.Join(err, os.RemoveAll(o.dir))
+	}()
+	for _, system := range o.systems {
+		g, err := startCluster(system, o)
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, g)
+	}
+	for round := range o.rounds {
+		for _, c := range o.cells {
+			for _, i := range rand.Perm(len(groups)) {
+				m, err := groups[i].run(c, o)
+				if err != nil {
+					return nil, err
+				}
+				m.Round = round + 1
+				all = append(all, m)
+			}
+		}
+	}
+	return all, nil
+}

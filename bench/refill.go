@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// refillPause is how long each client of -refill waits between two writes. Eight clients then write about 300 times a
+// second.
+const refillPause = 24 * time.Millisecond
+
+// refillRates are the values of the leader's Snapshot.BytesPerSecond that -refill compares.
+var refillRates = [...]struct {
+	label          string
+	bytesPerSecond int64
+}{{"the default, which adapts", 0}, {"fixed at 16 MiB/s", 16 << 20}}
+
+// refill is the measurement of one empty member that catches up.
+type refill struct {
+	bytes int64
+	// received and caughtUp count from the start of the member's process.
+	received, caughtUp time.Duration
+	before, meanwhile  sample
+}
+
+// refillRows are the figures of a refill. The report shows the median of each.
+var refillRows = []struct {
+	label, format string
+	value         func(refill) float64
+}{
+	{"the snapshot", "%.0f MB", func(r refill) float64 { return float64(r.bytes) / 1e6 }},
+	{"until the member has received it", "%.1f s", func(r refill) float64 { return r.received.Seconds() }},
+	{"until the member has caught up, and votes", "%.1f s", func(r refill) float64 { return r.caughtUp.Seconds() }},
+	{"writes per second meanwhile", "%.0f", func(r refill) float64 { return r.meanwhile.OpsPerSecond }},
+	{"p99 of writes before", "%.1f ms", func(r refill) float64 { return r.before.P99 / 1000 }},
+	{"p99 of writes meanwhile", "%.1f ms", func(r refill) float64 { return r.meanwhile.P99 / 1000 }},
+	{"ratio of the two", "%.2f", func(r refill) float64 { return r.meanwhile.P99 / r.before.P99 }},
+}
+
+// runRefill measures how long an empty member of a service takes to catch up, and how that affects writes.
+func runRefill(o options, out, progress io.Writer) error {
+	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
+	all, err := measureRefills(o, progress)
+	if err != nil {
+		return err
+	}
+	lines := figures{"| `Snapshot.BytesPerSecond` |", "|---|"}
+	for i, rounds := range all {
+		lines.add(refillRates[i].label, refillColumn(rounds...))
+	}
+	where.idle = min(where.idle, idleShare())
+	return section{name: "refill", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}.show(o, out)
+}
+
+func refillColumn(rounds ...refill) (column []figure) {
+	for _, row := range refillRows {
+		var values []float64
+		for _, r := range rounds {
+			values = append(values, row.value(r))
+		}
+		column = append(column, figure{row.label, fmt.Sprintf(row.format, middleOf(values))})
+	}
+	return column
+}
+
+// measureRefills refills a follower of a new service at each rate, in interleaved rounds, and removes the data.
+func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refill, err error) {
+	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+		return all, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	l := &large{o: o}
+	if l.cluster, err = startCluster(nameService, o); err != nil {
+		return all, err
+	}
+	defer func() { err = errors.Join(err, l.stop()) }()
+	if l.leader, err = l.cluster.leader(); err != nil {
+		return all, err
+	}
+	l.keys, l.follower = o.keys[0], (slices.Index(l.members, l.leader)+1)%members
+	if err := l.grow(); err != nil {
+		return all, err
+	}
+	// The log reaches back to the older of two snapshots. So after the second one, an empty member can't use the log.
+	write, snapshot := request{Op: opFill, Count: 1, Cell: o.cells[0]}, request{Op: opSnapshot}
+	first, err := l.leader.askEach(request{Op: opTune}, snapshot, write, snapshot, request{Op: opStatus})
+	if err != nil {
+		return all, err
+	}
+	for range o.rounds {
+		for _, i := range rand.Perm(len(refillRates)) {
+			r, err := l.refill(refillRates[i].bytesPerSecond)
+			if err != nil {
+				return all, err
+			}
+			fmt.Fprintln(progress, refillRates[i].label, refillColumn(r))
+			all[i] = append(all[i], r)
+		}
+	}
+	last, errLeader := l.leader.ask(request{Op: opStatus})
+	sent, errClients := l.clients.ask(request{Op: opState})
+	return all, cmp.Or(errLeader, errClients, undisturbed(last.Term-first.Term, sent.Unknown), l.agree())
+}
+
+// refill erases the follower, and lets it catch up while the clients write to the two other members.
+func (l *large) refill(bytesPerSecond int64) (r refill, err error) {
+	if _, err := l.leader.ask(request{Op: opTune, Bytes: bytesPerSecond}); err != nil {
+		return r, err
+	}
+	if err := cmp.Or(l.stopFollower(), os.RemoveAll(memberDir(l.system, l.peers[l.follower].ID, l.o))); err != nil {
+		return r, err
+	}
+	load := request{
+		Op: opLoad, Cell: l.o.cells[0], For: l.o.warm, Pause: refillPause, Spread: refillPause, Count: l.keys,
+		Peers: slices.Delete(slices.Clone(l.peers), l.follower, l.follower+1), Forward: true,
+	}
+	if r.before, _, err = l.clients.during(load, func() error { <-time.After(l.o.time); return nil }); err != nil {
+		return r, err
+	}
+	r.meanwhile, r.caughtUp, err = l.clients.during(load, func() error {
+		began := time.Now()
+		if err := l.relaunch(l.follower, l.o); err != nil {
+			return err
+		}
+		at, err := l.members[l.follower].await("the transfer", func(r replica) bool { return r.Snapshot > 0 })
+		if err != nil {
+			return err
+		}
+		r.bytes, r.received = at.Bytes, time.Since(began)
+		return l.catchUp(l.follower)
+	})
+	return r, err
+}
