@@ -40,8 +40,9 @@ type Policy struct {
 	// In a Host, CatchUpBytes also bounds the entries that can't be compacted because the state machine does not apply
 	// them or does not save its snapshot. Beyond the bound, the member acts as if its disk were full.
 	CatchUpBytes int64
-	// BytesPerSecond limits how fast snapshots are sent and received, so that an installation does not delay the
-	// leader's writes. The default is 16 MiB. A negative value removes the limit.
+	// BytesPerSecond limits how fast snapshots are sent and received. By default the limit adapts: it rises while
+	// writes are as fast as usual, and falls when they take twice as long, down to 16 MiB. Without writes there is then
+	// no limit. A positive value is a fixed limit, and a negative value removes the limit.
 	BytesPerSecond int64
 }
 
@@ -50,7 +51,8 @@ type Policy struct {
 const maxThreshold = 1 << 62
 
 // WithDefaults returns p with the defaults in place of zeros. Bytes stays 0 for the default, which
-// depends on the last snapshot.
+// depends on the last snapshot. BytesPerSecond becomes 16 MiB, the lowest rate of the default. A member
+// that is given the result treats that rate as fixed.
 func (p Policy) WithDefaults() Policy {
 	if p.Keep == 0 {
 		p.Keep = 2

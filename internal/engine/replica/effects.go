@@ -19,6 +19,7 @@ type effects struct{ *loop }
 // Write implements member.Host.
 func (e effects) Write(w logmanager.Write) {
 	e.noteConfigurations(w.Entries)
+	e.commitTimer.appended(e.turnAt, w.Entries)
 	e.slot.Write(w)
 }
 
@@ -38,6 +39,9 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	}
 	e.noteConfigurations(w.Entries)
 	e.replica.metrics.noteCommitted(now, w)
+	if took, ok := e.commitTimer.committed(now, w); ok {
+		e.replica.host.snapshots.Committed(e.replica.epoch.Add(now), took)
+	}
 	e.memory.noteApplied()
 	// Update the enqueued index now, because the state machine may ask for the status before this turn has ended.
 	if w.Restore != nil {

@@ -25,7 +25,8 @@ type loop struct {
 	// work is the input that the current turn took from the inbox. It is nil between turns.
 	work *work
 	// turnAt is when the last turn began.
-	turnAt time.Duration
+	turnAt      time.Duration
+	commitTimer commitTimer
 
 	// initial is the deferred first write of a new log, or nil once that write is durable. See beginLog.
 	initial *logmanager.Write

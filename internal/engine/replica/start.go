@@ -155,7 +155,7 @@ func (r *Replica) boot() error {
 	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
 		Member: r.opts.member(), Store: r.snapshots, Transport: r.opts.Transport,
 		Policy: r.tuned.Load().Snapshot, Marks: r.durable() || r.opts.Witness, Seed: random(),
-		Logger:   r.log,
+		Logger: r.log, BytesPerSecond: r.tuned.Load().Given.Snapshot.BytesPerSecond,
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,

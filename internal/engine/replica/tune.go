@@ -58,7 +58,7 @@ func (l *loop) finishTune() {
 		return
 	}
 	l.work.tuner = nil
-	r.snapshotter.SetPolicy(t.Snapshot)
+	r.snapshotter.SetPolicy(t.Snapshot, t.Given.Snapshot.BytesPerSecond)
 	r.tuned.Store(t.Tuned)
 	r.log.Info("raft: timeouts and snapshot policy were set", "tuning", t.Tuning)
 	close(t.done)

@@ -68,7 +68,7 @@ func (h *host) start(m machine, p snapshot.Policy) *replica {
 	require.NoError(h.t, a.Apply([]raft.Entry{first}, []apply.Waiter{nil}))
 	fail := func(err error) { h.t.Error(err) }
 	r.Snapshotter = New(h.t.Context(), Options{
-		Shared: h.Shared, Store: store, Transport: r, Listener: r, Policy: p.WithDefaults(),
+		Shared: h.Shared, Store: store, Transport: r, Listener: r, Policy: p.WithDefaults(), BytesPerSecond: p.BytesPerSecond,
 		Seed: h.rand.Uint64(), Logger: slog.New(slog.DiscardHandler), Fail: fail,
 		Now: func() time.Duration { return time.Since(epoch) }, Applied: func() raft.Index { return 1 },
 		Took: func(time.Duration) {}, Recover: func(string) {},

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -19,7 +17,7 @@ import (
 // installer installs snapshots of other members, one at a time.
 type installer struct {
 	task
-	limit *rate.Limiter   // limits the received bytes per second
+	limit *limiter        // limits the received bytes per second
 	last  *member.Install // the current or the previous install, if any
 
 	mu     sync.Mutex
@@ -31,10 +29,6 @@ type installer struct {
 type source struct {
 	peer raft.Peer
 	meta raft.SnapshotMeta
-}
-
-func newInstaller(p snapshot.Policy) installer {
-	return installer{limit: newLimiter(p)}
 }
 
 // Install aborts the current install, and starts installing a snapshot from another member. With a zero peer it only
@@ -246,7 +240,7 @@ func (i *install) onReply(r reply) {
 	i.machine.Replied(now, r.request, r.body, r.err)
 	i.throttled = isThrottled(r.err)
 	if limit := i.snapshotter.installer.limit; len(r.body) > 0 {
-		wait := limit.ReserveN(time.Now(), min(len(r.body), limit.Burst())).Delay()
+		wait := limit.reserve(time.Now(), len(r.body)).Delay()
 		i.machine.Delay(now + wait)
 		i.throttled = wait > 0
 	}
@@ -264,8 +258,9 @@ func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 	if err := slot.hold(ctx, untilReleased); err != nil {
 		return err
 	}
-	limit := i.snapshotter.o.Shared.received
-	if err := limit.WaitN(ctx, min(bytes, limit.Burst())); err != nil {
+	reserved := i.snapshotter.o.Shared.received.reserve(time.Now(), bytes)
+	if err := sleep(ctx, reserved.Delay()); err != nil {
+		reserved.Cancel()
 		return err
 	}
 	i.snapshotter.o.Shared.copied.Add(int64(bytes))

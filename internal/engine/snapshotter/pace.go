@@ -45,7 +45,7 @@ func (p *pace) wrote(bytes int) error {
 	if p.written += int64(bytes); p.written <= unpacedBytes {
 		return nil
 	}
-	return sleep(p.life, p.o.Shared.pacer.pause(time.Now(), bytes, p.urgent()))
+	return sleep(p.life, p.o.Shared.savePacer.pause(time.Now(), bytes, p.urgent()))
 }
 
 // freed is called after each piece of an old snapshot is deleted. It reports whether to continue.

@@ -16,8 +16,8 @@ import (
 // bytes per second were written before. It returns the rate, and the share of slow syncs.
 func saveBeside(capacity float64) (rate, slow float64) {
 	const step, steps, piece = 100 * time.Millisecond, 600, 256 << 10
-	p, now := pacer{rate: firstRate}, time.Unix(0, 0)
-	p.synced(now, time.Millisecond)
+	p, now := newSavePacer(), time.Unix(0, 0)
+	p.observe(now, time.Millisecond)
 	for range steps {
 		bytes, took := 0.0, time.Millisecond
 		for end := now.Add(step); now.Before(end); bytes += piece {
@@ -26,7 +26,7 @@ func saveBeside(capacity float64) (rate, slow float64) {
 		if bytes/step.Seconds() > capacity {
 			took, slow = 20*time.Millisecond, slow+1.0/steps
 		}
-		p.synced(now, took)
+		p.observe(now, took)
 		rate += bytes / 60
 	}
 	return rate, slow

@@ -20,11 +20,11 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 	}
 }
 
-// SetPolicy replaces the snapshot policy. p must have its defaults filled in. Installs in progress continue at the new
-// rate.
-func (s *Snapshotter) SetPolicy(p snapshot.Policy) {
-	s.server.limit.SetLimit(rateOf(p))
-	s.installer.limit.SetLimit(rateOf(p))
+// SetPolicy replaces the snapshot policy. p must have its defaults filled in, and bytesPerSecond is as in [Options].
+// Installs in progress continue at the new rate.
+func (s *Snapshotter) SetPolicy(p snapshot.Policy, bytesPerSecond int64) {
+	s.server.limit.set(bytesPerSecond)
+	s.installer.limit.set(bytesPerSecond)
 	s.saver.mu.Lock()
 	s.saver.schedule.SetPolicy(p)
 	s.saver.mu.Unlock()

@@ -28,11 +28,11 @@ func TestPolicyIsChecked(t *testing.T) {
 
 // A request that the limit would refuse is refused before the disk is read.
 func TestExhaustedRateLimitRejectsRequestEarly(t *testing.T) {
-	s := newServer(snapshot.Policy{})
+	s := newLimiter(newTransferPacer(), 0)
 	require.False(t, s.exhausted())
-	s = newServer(snapshot.Policy{BytesPerSecond: minBytesPerSecond})
+	s.set(minBytesPerSecond)
 	require.False(t, s.exhausted(), "the first piece is free")
-	require.NoError(t, throttle(t.Context(), snapshot.MaxReplyBytes, &s, &NewShared(-1).server))
+	require.NoError(t, throttle(t.Context(), snapshot.MaxReplyBytes, s, NewShared(-1).sent))
 	require.True(t, s.exhausted())
 }
 

@@ -10,10 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -29,7 +26,7 @@ const (
 
 // server answers requests of other members for chunks of snapshots.
 type server struct {
-	limit   *rate.Limiter
+	limit   *limiter
 	serving atomic.Int64
 
 	mu      sync.Mutex
@@ -57,28 +54,14 @@ func (v *server) letThrough(now time.Duration, request []byte) bool {
 	return true
 }
 
-// newLimiter returns a limiter whose burst is one chunk of the largest size.
-func newLimiter(p snapshot.Policy) *rate.Limiter {
-	return rate.NewLimiter(rateOf(p), snapshot.MaxReplyBytes)
-}
-
-func rateOf(p snapshot.Policy) rate.Limit {
-	if p.BytesPerSecond == 0 {
-		return rate.Inf
-	}
-	return rate.Limit(p.BytesPerSecond)
-}
-
-func newServer(p snapshot.Policy) server { return server{limit: newLimiter(p)} }
-
 // Serve answers another member's request for a part of a snapshot. The caller passes the reply to Release afterwards.
 func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error) {
-	v, all := &s.server, &s.o.Shared.server
+	v, all := &s.server, s.o.Shared.sent
 	defer v.serving.Add(-1)
 	if v.serving.Add(1) > maxServing {
 		return nil, fmt.Errorf("snapshots: %w: %d requests are being served", raft.ErrBusy, maxServing)
 	}
-	exhausted := v.exhausted() || all.exhausted()
+	exhausted := v.limit.exhausted() || all.exhausted()
 	if exhausted && !v.letThrough(s.o.Now(), request) { // reject before reading the disk
 		return nil, errThrottled
 	}
@@ -91,7 +74,7 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 	if err == nil && exhausted {
 		err = errThrottled
 	} else if err == nil {
-		err = throttle(ctx, len(reply), v, all)
+		err = throttle(ctx, len(reply), v.limit, all)
 	}
 	if err != nil {
 		s.o.Shared.replies.Put(into)
@@ -112,17 +95,11 @@ func isThrottled(err error) bool {
 	return errors.Is(err, transport.ErrServe) && strings.Contains(err.Error(), errThrottled.Error())
 }
 
-// exhausted reports whether the rate limit would reject a full chunk now.
-func (v *server) exhausted() bool {
-	missing := snapshot.MaxReplyBytes - v.limit.Tokens()
-	return missing > float64(v.limit.Limit())*maxThrottled.Seconds()
-}
-
 // throttle waits until both the member's and the Host's rate limit allow a reply. If that would take too long, it fails
 // and charges neither.
-func throttle(ctx context.Context, bytes int, own, all *server) error {
+func throttle(ctx context.Context, bytes int, own, all *limiter) error {
 	now := time.Now()
-	a, b := own.limit.ReserveN(now, bytes), all.limit.ReserveN(now, bytes)
+	a, b := own.reserve(now, bytes), all.reserve(now, bytes)
 	wait := max(a.DelayFrom(now), b.DelayFrom(now))
 	if wait > maxThrottled {
 		a.CancelAt(now)

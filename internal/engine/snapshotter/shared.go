@@ -4,10 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/time/rate"
-
-	"github.com/jraft-go/jraft/snapshot"
 )
 
 const (
@@ -24,28 +20,38 @@ const (
 type Shared struct {
 	saves, installs, verifications budget
 
-	server   server        // limits the bytes that all members send
-	replies  sync.Pool     // holds reply buffers, as *[]byte
-	received *rate.Limiter // limits the bytes that all members receive
-	copied   atomic.Int64  // the total bytes received
-	alarms   alarms
-	pacer    pacer
+	// sent and received limit the bytes that all members together transfer.
+	sent, received *limiter
+	// savePacer and receivePacer watch the syncs of the log, whose disk the snapshots are written to. sendPacer watches
+	// the commits of the groups that this Host leads, because sending also competes with their entries for the uplink.
+	savePacer, receivePacer, sendPacer *pacer
+
+	replies sync.Pool    // holds reply buffers, as *[]byte
+	copied  atomic.Int64 // the total bytes received
+	alarms  alarms
 }
 
 // NewShared returns the budgets of a Host. bytesPerSecond limits the rate at which all of its members together send
 // snapshots, and separately the rate at which they receive them. 0 and negative values have the same meaning as in
-// [snapshot.Policy].
+// snapshot.Policy.
 func NewShared(bytesPerSecond int64) *Shared {
-	p := snapshot.Policy{BytesPerSecond: bytesPerSecond}.WithDefaults()
-	return &Shared{
-		saves: budget{free: maxSaves, reserved: 1}, installs: budget{free: maxInstalls},
-		verifications: budget{free: 1}, server: newServer(p), received: newLimiter(p),
-		pacer: pacer{rate: firstRate},
+	s := &Shared{
+		saves: budget{free: maxSaves, reserved: 1}, installs: budget{free: maxInstalls}, verifications: budget{free: 1},
+		savePacer: newSavePacer(), receivePacer: newTransferPacer(), sendPacer: newTransferPacer(),
 	}
+	s.sent, s.received = newLimiter(s.sendPacer, bytesPerSecond), newLimiter(s.receivePacer, bytesPerSecond)
+	return s
 }
 
 // Copied returns how many bytes of snapshots all members have received.
 func (s *Shared) Copied() int64 { return s.copied.Load() }
 
 // LogSynced reports how long a write to the log took, with its sync.
-func (s *Shared) LogSynced(took time.Duration) { s.pacer.synced(time.Now(), took) }
+func (s *Shared) LogSynced(took time.Duration) {
+	now := time.Now()
+	s.savePacer.observe(now, took)
+	s.receivePacer.observe(now, took)
+}
+
+// Committed reports how long a leader took from appending an entry to committing it.
+func (s *Shared) Committed(now time.Time, took time.Duration) { s.sendPacer.observe(now, took) }

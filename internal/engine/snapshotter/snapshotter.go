@@ -38,6 +38,9 @@ type Options struct {
 	Now       func() time.Duration // the member's clock
 	Applied   func() raft.Index    // the last entry that the state machine has applied
 	Propose   Propose              // proposes an entry of a restore
+	// BytesPerSecond is Policy.BytesPerSecond as the user gave it. If it is zero, the rate of transfers adapts to the
+	// latency of writes.
+	BytesPerSecond int64
 	// AdmitRestore, if not nil, returns an error if the group can't take a backup of the given size now.
 	AdmitRestore func(ctx context.Context, size int64) error
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
@@ -73,8 +76,9 @@ func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 		o.Shared = NewShared(-1)
 	}
 	o.VerifyEvery = cmp.Or(o.VerifyEvery, defaultVerifyEvery)
-	s := &Snapshotter{o: o, log: o.Logger, life: life,
-		saver: newSaver(&o, from), installer: newInstaller(o.Policy), server: newServer(o.Policy)}
+	s := &Snapshotter{o: o, log: o.Logger, life: life, saver: newSaver(&o, from)}
+	s.server.limit = newLimiter(o.Shared.sendPacer, o.BytesPerSecond)
+	s.installer.limit = newLimiter(o.Shared.receivePacer, o.BytesPerSecond)
 	s.saver.slot.budget = &o.Shared.saves
 	return s
 }

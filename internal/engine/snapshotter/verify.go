@@ -1,6 +1,7 @@
 package snapshotter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,7 +16,7 @@ import (
 
 const (
 	defaultVerifyEvery = 24 * time.Hour
-	// verifyBytesPerSecond limits the speed of verification if the policy has no rate limit.
+	// verifyBytesPerSecond limits the speed of verification if the policy sets no fixed rate.
 	verifyBytesPerSecond = 16 << 20
 )
 
@@ -61,10 +62,7 @@ func (s *Snapshotter) verify() (err error) {
 }
 
 func (s *Snapshotter) readSlowly(r snapshot.Reader) error {
-	limit := s.server.limit.Limit()
-	if limit == rate.Inf {
-		limit = verifyBytesPerSecond
-	}
+	limit := rate.Limit(cmp.Or(s.server.limit.fixedRate(), verifyBytesPerSecond))
 	w := slowDiscard{s.life, rate.NewLimiter(limit, snapshot.MaxReplyBytes)}
 	_, err := io.Copy(w, r)
 	for _, name := range r.Files() {
