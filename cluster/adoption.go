@@ -92,7 +92,7 @@ func (c *Cluster) awaitClaims() {
 		err := c.await(ctx, func(s *directory.State) bool {
 			name, claimable := s.Claimable(id)
 			_, taken := s.Group(name)
-			return !claimable || taken
+			return !claimable || taken || c.isKept(id)
 		})
 		if cancel(); err != nil {
 			return

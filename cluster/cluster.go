@@ -94,7 +94,9 @@ func Start[S any](
 func (c *Cluster) start() error {
 	c.dir = openCopy(c.directoryPath(), c.log)
 	c.atStop(c.dir.close)
-	c.startReplicas()
+	if err := c.startReplicas(); err != nil {
+		return err
+	}
 	if err := c.launchDirectory(); err != nil {
 		return err
 	}
@@ -168,7 +170,7 @@ func (c *Cluster) Err() error { return c.host.Err() }
 
 // Host returns the Host with this process's replicas, for its status and metrics. On the Host, a group's ID is its name
 // plus a suffix, which is new each time that the name is created. Leave it to the Cluster to start, remove and delete
-// replicas.
+// replicas, except for those that [Cluster.Health] reports as kept.
 func (c *Cluster) Host() *node.Host { return c.host }
 
 // bound returns a context that also ends when the process stops, with the cause raft.ErrStopped.

@@ -134,7 +134,8 @@ func TestRetiredProcessesThatReturnDoNotServeADeletedGroup(t *testing.T) {
 			r.start(p)
 		}
 		require.Equal(t, 1, r.routedSum("n4", "acme"))
-		r.eventually("the old replicas are gone", func() bool { return len(r.holders(id)) == 0 })
+		r.awaitKeepers(offTheDirectory...)
+		require.Equal(t, offTheDirectory, r.holders(id))
 	})
 }
 

@@ -174,7 +174,9 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 			require.NoError(t, c.Drain(r.minute(), p, false))
 		}
 		require.NoError(t, c.Pause(r.minute(), false))
-		require.ErrorContains(t, c.Delete(r.within(2*deadAfter), "acme"), "drain ID --retire")
+		err := c.Delete(r.within(2*deadAfter), "acme")
+		require.ErrorContains(t, err, "drain ID --retire")
+		require.ErrorContains(t, err, "may go on acknowledging writes")
 		require.ElementsMatch(t, offTheDirectory, c.repairLoop.Status().Dead)
 
 		for _, p := range offTheDirectory {

@@ -156,7 +156,7 @@ func whyNotAdopted(g directory.Group) string {
 func whyNotDeleted(g directory.Group) string {
 	return fmt.Sprintf("the group has not ended, and its replicas on %v may still serve. Start "+
 		"the processes that raftctl members shows as silent or dead, or run raftctl drain ID --retire "+
-		"for those that are gone for good", g.Replicas)
+		"for those that are gone for good. %s", g.Replicas, directory.RetireDanger)
 }
 
 // Delete deletes a group for good, with all its data. It returns when the group has ended: no
@@ -173,6 +173,9 @@ func whyNotDeleted(g directory.Group) string {
 // or hangs, ends when every process that may have a replica has learned of the deletion, or was retired by an operator.
 // If [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by itself. It is
 // safe to call again, unless the name has been created again since.
+//
+// Retired processes that are only cut off may go on acknowledging writes of the deleted group. So a retired process
+// keeps its replica, and [Cluster.Health] reports that until an operator discards the replica.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()

@@ -103,16 +103,20 @@ func peersOf(founders []directory.Founder) (peers []raft.Peer) {
 	return peers
 }
 
-// dropDeleted deletes the replica of a deleted group.
+// dropDeleted deletes the replica of a deleted group, or only stops the replica if it must be kept.
 func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
-	if err := c.remove(id); err != nil {
+	drop := c.remove
+	if c.mustKeep(id) {
+		drop = c.keep
+	}
+	if err := drop(id); err != nil {
 		return err
 	}
 	c.replicas.unstarted.Delete(id)
 	return c.reportDropped(id, g)
 }
 
-// reportDropped tells the directory group that this process has no replica, if a deletion is waiting for that.
+// reportDropped tells the directory group that this process runs no replica, if a deletion is waiting for that.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil

@@ -18,14 +18,17 @@ type replicaRecord struct {
 	// claimable is true if this process should report the group to the directory group. Either the directory group has
 	// not seen the group work yet, or it has no record of the group and the name is free.
 	claimable bool
+	// kept is true if this process has kept the replica after a deletion, which the local copy may no longer show.
+	kept bool
 }
 
-// deleted reports whether the replica is to be dropped.
+// deleted reports whether the replica belongs to a deleted group, and must not run.
 func (s *replicaRecord) deleted() bool {
-	return !s.otherLife && (s.dead || s.Counted())
+	return s.kept || !s.otherLife && (s.dead || s.Counted())
 }
 
 func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
+	st.kept = c.isKept(id)
 	var life uint64
 	c.dir.read(func(s *directory.State) {
 		st.Group, _ = s.GroupByID(id)

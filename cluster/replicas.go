@@ -24,6 +24,8 @@ const maxReconciling = 32
 type replicas struct {
 	wake      chan struct{}
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
+	// kept has the IDs of the deleted groups whose replicas only an operator may erase. See Cluster.keep.
+	kept sync.Map
 
 	mu        sync.Mutex
 	all       bool // every group must be reconciled
@@ -41,12 +43,15 @@ type replicas struct {
 }
 
 // startReplicas starts the stored replicas, and then begins to reconcile them with the local copy.
-func (c *Cluster) startReplicas() {
+func (c *Cluster) startReplicas() error {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
 		due: map[raft.GroupID]bool{}, busy: map[raft.GroupID]bool{}, failed: map[raft.GroupID]bool{},
 		permits:   map[raft.GroupID][]directory.Founder{},
 		reporters: map[raft.GroupID]reporter{},
+	}
+	if err := c.loadKept(); err != nil {
+		return err
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
@@ -55,6 +60,7 @@ func (c *Cluster) startReplicas() {
 	}
 	c.dir.watch(c.noteChanges)
 	c.spawn(c.dispatch)
+	return nil
 }
 
 // startReplica is admin.Replicas.Start. It refuses if the group is deleted, or the process drained.

@@ -123,7 +123,7 @@ func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
 		if errors.Is(err, errHost) && t.findCluster(c.Root().Context()) != nil {
 			return failed(errors.New("these processes are a cluster, which keeps its own members"),
 				"a process joins, or gives its new address, when it starts. To remove one, run "+
-					"raftctl drain ID --retire")
+					"raftctl drain ID --retire. "+clusterdir.RetireDanger)
 		}
 		return err
 	}
@@ -158,7 +158,7 @@ func (t *tool) drainProcess(
 			return t.planned(fmt.Sprintf("move all %d leaders off %s, and give it none %s", p.Leaders, id,
 				until))
 		case retire:
-			until = "unless it starts with an empty directory"
+			until = "unless it starts with an empty directory.\n" + clusterdir.RetireDanger
 		}
 		return t.planned(fmt.Sprintf("move all %d replicas off %s, and give it none %s", p.Replicas, id,
 			until))
@@ -172,12 +172,23 @@ func (t *tool) drainProcess(
 	if err := c.postChange(ctx, "drain", order); err != nil {
 		return err
 	}
+	if retire {
+		t.warnIfSilent(ctx, c, id)
+	}
 	if err := t.awaitEmpty(ctx, c, id, leaders); err != nil {
 		return &failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
 			Changed: "yes", code: exitUnknown, partly: true,
 			Next: "the cluster goes on as soon as it can; repeat the command to wait for it"}
 	}
 	return t.done(string(id) + " " + goal)
+}
+
+// warnIfSilent names the danger of a retirement unless the process answers. With --yes, no plan has named it.
+func (t *tool) warnIfSilent(ctx context.Context, c *clusterClient, id raft.PeerID) {
+	v, err := c.verdict(ctx)
+	if p, _ := processOf(&v, id); err == nil && p.State != adminjson.Up {
+		fmt.Fprintf(t.messages, "warning: %s does not answer. %s\n", id, clusterdir.RetireDanger)
+	}
 }
 
 const drainPause = 500 * time.Millisecond // the polling interval during a drain

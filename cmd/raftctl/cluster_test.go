@@ -247,6 +247,7 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 		"drain", "n2", "--yes", "--timeout", "1s")
 	ctlUntil(t, 0, "until raftctl undrain). Add a process to the zone of n2\n", "members")
 	ctl(t, 0, "undrain", "n5")
+	require.Contains(t, ctl(t, 0, "drain", "n2", "--retire"), "may go on acknowledging writes")
 	ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
 	require.Contains(t, ctl(t, exitFailed, "undrain", "n2"), "start it with a new id")
 

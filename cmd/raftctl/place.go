@@ -51,7 +51,10 @@ func (t *tool) drainCommand() *cobra.Command {
 		Short: "Move all replicas off a Host",
 		Long: `The process may be down. It takes no replicas from then on, until a rebalance
 names its address; in a cluster, until undrain or until it starts with an empty directory. There
---leaders lasts as long.` + placementHelp}
+--leaders lasts as long.
+
+In a cluster, retire a silent process only if it has stopped. If it is only cut off, it may go on
+acknowledging writes for a group that you delete or restore, which the cluster will never serve.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
 	c.Flags().BoolVar(&retire, "retire", false, "for good: this process never takes replicas again")
 	c.MarkFlagsMutuallyExclusive("leaders", "retire")

@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -215,6 +216,7 @@ func (r *hostRecovery) String() string {
 	if _, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory")); err == nil {
 		add("3. Start new processes, with empty directories, and run raftctl drain ID --retire for each")
 		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/RUNBOOK.md.")
+		add("   %s.", clusterdir.RetireDanger)
 	} else {
 		add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
 		add("   former number of voters, and raftctl drain for each lost process that is still a member.")

@@ -56,6 +56,8 @@ var caught = map[string]catch{
 	"a deletion waits for processes that are lost":   {"cluster", "everything ends", 1},
 	"a deletion does not wait for the dead":          {"cluster", "done is true", 1},
 	"a deletion forgets the dead":                    {"cluster", "done is true", 1},
+	"a retired process erases a deleted group":       {"cluster", "the last copies are kept", 1},
+	"a retired process keeps a replica silently":     {"cluster", "the last copies are kept", 1},
 	"a staged group serves without its backup":       {"cluster", "done is true", 1},
 	"the probe counts only the stored replicas":      {"cluster", "the probe is true", 1},
 	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
@@ -103,6 +105,8 @@ var aimed = map[string]string{
 	"a deletion waits for processes that are lost":   "lose a majority",
 	"a deletion does not wait for the dead":          "strand a majority",
 	"a deletion forgets the dead":                    "strand a majority",
+	"a retired process erases a deleted group":       "strand a majority",
+	"a retired process keeps a replica silently":     "strand a majority",
 	"a staged group serves without its backup":       "restore a backup",
 	"the probe counts only the stored replicas":      "replace all by the probe",
 	"a copy comes only from the directory's leader":  "cut one link",
@@ -207,6 +211,10 @@ var historyMutants = []mutant{
 		{"needed := len(processes.Remaining(id)) > 0", "needed := false"},
 		{"needed = needed || s.Needs(id, seen)",
 			"for g := range s.In(directory.Ready) { needed = needed || g.Lists(id) }"}}},
+	{"a retired process erases a deleted group", "cluster/reconcile.go", [][2]string{
+		{"if c.mustKeep(id) {", "if false {"}}},
+	{"a retired process keeps a replica silently", "cluster/kept.go", [][2]string{
+		{"{ return c.isKept(id) }", "{ return false }"}}},
 	{"a staged group serves without its backup", "cluster/replicas.go", [][2]string{
 		{"if o.FirstIndex > 1 {", "if false {"}}},
 	{"the probe counts only the stored replicas", "cluster/internal/repair/readiness.go", [][2]string{

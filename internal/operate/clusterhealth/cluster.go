@@ -33,6 +33,8 @@ type Cluster interface {
 	Lists(id raft.PeerID) bool
 	// Stray returns the name that a group would get if it were adopted, and whether it was deleted.
 	Stray(id raft.GroupID) (name string, deleted bool)
+	// Keeps reports whether the local replica of a deleted group is kept until an operator discards it.
+	Keeps(id raft.GroupID) bool
 	// Intent returns the desired state of the cluster from the local copy.
 	Intent() Intent
 	// Lookup returns the named group from the local copy, if the group is ready.

@@ -104,6 +104,7 @@ func judge(f *facts) *View {
 	j.judgeGroups()
 	j.judgeProcesses()
 	j.judgeRepair()
+	j.judgeKept()
 	j.sumUpGroups()
 	j.Health.OK = len(j.Health.Problems) == 0
 	return new(j.View) // copy the View, so that the reports can be freed

@@ -70,7 +70,7 @@ func (j *viewBuilder) judgeRestores() {
 		default:
 			text = "a restore may have its backup, and newer writes: it then ends by itself. If this " +
 				"lasts, start the silent processes, or retire those that are gone for good. Repeat the " +
-				"restore only if most replicas of its new group are lost"
+				"restore only if most replicas of its new group are lost. " + directory.RetireDanger
 		}
 		g.Problems = []adminjson.Finding{{Kind: adminjson.Restoring, Text: text}}
 	}

@@ -19,6 +19,8 @@ type report struct {
 	// Empty lists the staged groups that this process leads, and that have applied their whole log without finding a
 	// backup.
 	Empty []raft.GroupID `json:"empty,omitempty"`
+	// Kept lists the deleted groups whose replicas this process keeps. Groups does not include them.
+	Kept []raft.GroupID `json:"kept,omitempty"`
 }
 
 func (o *Monitor) report() *report {
@@ -32,7 +34,9 @@ func (o *Monitor) report() *report {
 		r.Directory = new(Row(s.Group, &s, n.Health()))
 	}
 	for g := range host.Stored() {
-		if n, ok := host.Group(g); ok {
+		if o.Keeps(g) {
+			r.Kept = append(r.Kept, g)
+		} else if n, ok := host.Group(g); ok {
 			s := n.Status()
 			r.Groups = append(r.Groups, Row(g, &s, n.Health()))
 			if s.Role == node.Leader && s.Applied == s.Last && o.AwaitsBackup(n) {

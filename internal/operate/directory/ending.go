@@ -162,3 +162,12 @@ func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	}
 	return false
 }
+
+// RetireDanger is part of every message that advises retiring a process of a cluster.
+const RetireDanger = "Before you retire a silent process, make sure that it has stopped: if it is only cut off, it " +
+	"may go on acknowledging writes for a group that you delete or restore, and the cluster will never serve those writes"
+
+// Retired reports whether an operator has retired a process, even if the process was forgotten since.
+func (s *State) Retired(id raft.PeerID) bool {
+	return s.processes[id].State == notice.Retired || slices.Contains(s.departed, SetState{id, notice.Retired})
+}

@@ -61,8 +61,8 @@ func NotStarted(id raft.PeerID) Finding {
 		"it, or delete it with Host.Remove"}
 }
 
-// maxExamples is how many groups a summary names.
-const maxExamples = 5
+// MaxExamples is how many groups a summary names.
+const MaxExamples = 5
 
 // Summary is a finding that several groups share. Its text is that of the first example.
 type Summary struct {
@@ -83,7 +83,7 @@ func (s Summary) String() string {
 // Some describes n groups by their count and the first few names, as in "7 groups (a, b, c, d, e, ...)".
 func Some(first []raft.GroupID, n int) string {
 	var names []string
-	for _, g := range first[:min(len(first), maxExamples)] {
+	for _, g := range first[:min(len(first), MaxExamples)] {
 		names = append(names, string(g))
 	}
 	if n > len(names) {
@@ -124,7 +124,7 @@ func (t *Tally) Add(g raft.GroupID, f Finding) {
 	if at == 0 {
 		s.Finding = f
 	}
-	s.Examples = slices.Insert(s.Examples, at, g)[:min(s.Groups, maxExamples)]
+	s.Examples = slices.Insert(s.Examples, at, g)[:min(s.Groups, MaxExamples)]
 }
 
 // Summaries returns the worst first, and of equally bad ones the most frequent.

@@ -28,12 +28,11 @@ const (
 	LateBeat                         // I34: Host heartbeats don't count for two election timeouts
 	NoSleep                          // I93: the group need not go to sleep
 	EarlyCopy                        // I74: the copy starts only when all voters know of the move
-	OldMajority                      // I75: an excluded member of an earlier release need not stop
+	OldMajority                      // I75: an excluded member of an earlier release need not stop; history tests: a name may fork
 	OlderRecovery                    // I75: the recovery and all later leaders run this release
 	UnseenReplica                    // history tests: a drain may miss a group
 	ManySilent                       // history tests: an operator retires the machines that are gone
 	StaleAfterDeletion               // history tests: a stale read may be served for a while
-	MissedDeletion                   // history tests: an operator retires processes, whose answers are ignored
 	OtherSide                        // history tests: an operator removes the excluded replica
 	UpgradeUnderWay                  // history tests: the upgrade is completed before a restore is retried
 	Excuses                          // the number of excuses
@@ -66,9 +65,8 @@ func (e Excuse) String() string {
 		OldMajority:        "A majority that was given up runs again",
 		OlderRecovery:      "An earlier release has made the recovery",
 		UnseenReplica:      "A drained Host has lost its disk",
-		ManySilent:         "Several processes of a cluster are silent",
+		ManySilent:         "Processes of a cluster are silent",
 		StaleAfterDeletion: "A process misses a deletion",
-		MissedDeletion:     "A group can't commit its deletion",
 		OtherSide:          "A recovery leaves a replica out",
 		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
 	}[e]

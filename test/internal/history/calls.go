@@ -24,6 +24,8 @@ type call struct {
 
 	// item is the item that a write appends.
 	item int
+	// appliedOn lists the machines that have applied a write.
+	appliedOn []raft.PeerID
 	// items is the state after a write, or the state that a read has returned.
 	items []int
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -63,6 +64,9 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 			f = &reader{name: pick(d, names), prefix: pick(d, []string{"", "", "a", "r"}), since: r.now()}
 			if r.target != nil && !d.oneIn(3) {
 				f.name = r.target.alias
+			}
+			if r.Excuse(checkers.OldMajority, len(r.strandedGroups(f.name)) > 0) {
+				f.since = 0 // the reader may meet the groups from both before and after an earlier deletion
 			}
 			var err error
 			if f.Tail, err = r.tail(f.name, m); err != nil {

@@ -3,10 +3,8 @@ package history
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -38,6 +36,11 @@ func (r *run) close(c *call, err error) {
 		r.Counts["answers to a "+string(c.kind)]++
 	}
 	r.judge.check(c)
+	r.reportJudged()
+}
+
+// reportJudged moves the failures that the judge has found into the result of the history.
+func (r *run) reportJudged() {
 	for _, f := range r.judge.failures {
 		if !r.hasFailed(f.Checker) {
 			r.failf(f.Checker, "%s", f.Text)
@@ -46,15 +49,12 @@ func (r *run) close(c *call, err error) {
 	r.judge.failures = nil
 }
 
-var errOutlived = &raft.Error{Outcome: raft.Unknown,
-	Err: errors.New("the answer may be that of a group which has missed its deletion")}
-
 // ask writes to or reads from the named group through m, and returns the finished call.
 func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	c, mode := r.open(k, name, m.ID), pick(r.choices, []node.ReadMode{node.ReadIndex, node.Lease})
-	survivors := r.survivors(name)
+	groups := r.strandedGroups(name)
 	var items []int
 	var err error
 	if k == write {
@@ -68,27 +68,13 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 		}
 		r.unlocked(func() { items, err = r.directed.Items(ctx, m.ID, name, mode) })
 	}
-	bySurvivor := func(g *group) bool { return len(items) == 0 || r.arrived[items[len(items)-1]] == g }
-	if r.Excuse(checkers.MissedDeletion, err == nil && slices.ContainsFunc(survivors, bySurvivor)) {
-		items, err = nil, errOutlived
+	if c.items = items; err == nil && r.closeStranded(c, groups) {
+		return c
 	}
-	c.items = items
 	if r.close(c, err); k == write && err == nil {
 		r.noteServed(c)
 	}
 	return c
-}
-
-// survivors returns the groups with this name that may have missed their deletion. It returns nil once the faults have
-// been over for verdictDelay, because by then all groups must have learned of it.
-func (r *run) survivors(name raft.GroupID) []*group {
-	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > verdictDelay {
-		return nil
-	}
-	return filter(r.groups, func(g *group) bool {
-		holds := func(m *machine) bool { return r.system.Holds(m.ID, g.name) }
-		return g.missed && g.alias == name && slices.ContainsFunc(r.machines, holds)
-	})
 }
 
 // askAll starts a call for each of the names through each of the machines, all at once.
@@ -105,6 +91,7 @@ func (r *run) keepAsking(ctx context.Context, d dice) {
 	gap := pick(d, []time.Duration{time.Second, time.Second, 4 * time.Second})
 	for ; ctx.Err() == nil; r.pause(d.upTo(gap)) {
 		r.noteDeletedReplicas()
+		r.checkLateWritesAreKept()
 		name, k := pick(d, names), pick(d, []kind{write, write, read, staleRead})
 		if r.target != nil && d.oneIn(3) {
 			name = r.target.alias

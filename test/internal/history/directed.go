@@ -39,6 +39,8 @@ type Directed interface {
 	Ready(raft.PeerID) bool
 	// Crashing returns the machines that the health verdict reports as being in a crash loop.
 	Crashing(via raft.PeerID) []raft.PeerID
+	// Keepers returns the machines that the health verdict names for keeping replicas of deleted groups.
+	Keepers(via raft.PeerID) []raft.PeerID
 
 	// Recover forces a recovery on the halted survivors, without any other machine, as the runbook says. It returns
 	// the IDs of the groups that it has recovered.

@@ -12,7 +12,8 @@ import (
 // running.
 
 // lastCopiesAreKept requires that machines which a forced recovery has excluded keep their data if they start again.
-// They may have the only copies of acknowledged writes, so only an operator may wipe them.
+// They may have the only copies of acknowledged writes, so only an operator may wipe them. check_kept.go requires the
+// same of retired machines that have missed a deletion.
 const lastCopiesAreKept = "the last copies are kept"
 
 // loseMajority destroys most or all voters of a group. A survivor may have missed writes, or even

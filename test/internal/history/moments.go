@@ -127,12 +127,17 @@ func (r *run) strandMajority(d dice) bool {
 				continue
 			}
 			r.target = g
+			r.backUp(g.alias, r.choices)
 			r.splitOff(side, d)
-			verb := pick(d, []Verb{Drain, Drain, Retire})
+			verb := pick(d, []Verb{Drain, Retire})
 			for _, m := range side {
 				r.drainAside(verb, m)
 			}
 			r.pause(DeadAfter + d.upTo(verdictDelay))
+			if verb == Retire {
+				r.outliveDeletion(g, side, d)
+				return true
+			}
 			r.retryCommand(Command{Verb: Delete, Group: g.alias}, 2, d)
 			r.pause(clientTimeout)
 			return true

@@ -249,6 +249,19 @@ func (s *processes) Release(ctx context.Context, via raft.PeerID, name raft.Grou
 	return s.call(ctx, via, func(ctx context.Context, p *process) error { return typed.Release(ctx, p.Group(string(name))) })
 }
 
+func (s *processes) Keepers(via raft.PeerID) (ids []raft.PeerID) {
+	_ = s.call(context.Background(), via, func(ctx context.Context, p *process) error { // the caller asks again
+		verdict, err := p.Health(ctx)
+		for _, f := range verdict.Warnings {
+			if f.Kind == "kept" {
+				ids = append(ids, f.Member)
+			}
+		}
+		return err
+	})
+	return ids
+}
+
 func (s *processes) WipeDirectory(id raft.PeerID) {
 	require.NoError(s.t, os.RemoveAll(filepath.Join(s.path(id), "directory")))
 }

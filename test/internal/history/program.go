@@ -58,6 +58,9 @@ func (s *state) Apply(e raft.Entry) any {
 		r.pause(frozen)
 	}
 	item, _ := strconv.Atoi(string(e.Data))
+	if w := r.judge.writes[item]; w != nil && !slices.Contains(w.appliedOn, s.id) {
+		w.appliedOn = append(w.appliedOn, s.id)
+	}
 	if r.arrived[item] = s.of; r.failing == s.replica {
 		r.failing, r.panicked[s.replica] = replica{}, true
 		panic(plannedPanic)

@@ -152,6 +152,8 @@ type group struct {
 	deleted bool
 	// missed is true if the group may have missed its deletion, because most voters were retired and unreachable.
 	missed bool
+	// lateWrites are the writes that the group has acknowledged although they began after its deletion.
+	lateWrites []*call
 
 	writes       int
 	acknowledged []string

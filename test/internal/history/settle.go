@@ -50,7 +50,7 @@ func (r *run) awaitMending(quiet time.Duration) {
 		r.retireGone()
 	}
 	ends := func(c Command) bool { return c.Verb != Create }
-	if r.Excuse(checkers.MissedDeletion, len(silent) > 0 && slices.ContainsFunc(r.commandsToRetry, ends) &&
+	if r.Excuse(checkers.ManySilent, len(silent) > 0 && slices.ContainsFunc(r.commandsToRetry, ends) &&
 		!r.await(DeadAfter+verdictDelay, mended) && slices.ContainsFunc(r.commandsToRetry, ends)) {
 		r.retireGone()
 	}

@@ -202,7 +202,7 @@ func (r *run) breakTenant(d dice) bool {
 		end := Command{Verb: Delete, Group: g.alias}
 		done := r.retryCommand(end, 2, d)
 		silent := func(m *machine) bool { return m.gone && !m.retiredForSure }
-		if r.Excuse(checkers.MissedDeletion, !done && slices.ContainsFunc(r.machines, silent)) {
+		if r.Excuse(checkers.ManySilent, !done && slices.ContainsFunc(r.machines, silent)) {
 			r.retireGone()
 		}
 		if !done && !r.retryCommand(end, 2, d) {

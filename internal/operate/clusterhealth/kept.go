@@ -1,0 +1,38 @@
+package clusterhealth
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// kindKept is the kind of the finding about a retired process that stores replicas of deleted groups.
+const kindKept = "kept"
+
+// KeptAdvice describes a process with a kept replica. The process is the subject of the sentence.
+const KeptAdvice = "is retired, and keeps its replica of a deleted or replaced group, which may have acknowledged " +
+	"writes that no other group has. To read them, stop the process, and run your program with " +
+	"\"inspect state DIR --group ID\". To discard them, empty its data directory once it is drained, or call " +
+	"Host.Remove there"
+
+// judgeKept adds a warning for each process that keeps replicas of deleted groups.
+func (j *viewBuilder) judgeKept() {
+	for _, p := range j.Processes {
+		r := j.reports[p.ID]
+		if r == nil || len(r.Kept) == 0 {
+			continue
+		}
+		f := adminjson.HostFinding{Groups: len(r.Kept),
+			Finding: newFinding(p.ID, kindKept, "%s. It keeps %s", KeptAdvice, health.Some(r.Kept, len(r.Kept)))}
+		for _, id := range r.Kept[:min(len(r.Kept), health.MaxExamples)] {
+			name, _ := j.stray(id)
+			f.Examples = append(f.Examples, raft.GroupID(name))
+		}
+		// Replace the usual warning about a retired process, which advises emptying its data directory.
+		j.Health.Warnings = append(slices.DeleteFunc(j.Health.Warnings, func(w adminjson.HostFinding) bool {
+			return w.Member == p.ID && w.Kind == kindRetired
+		}), f)
+	}
+}
