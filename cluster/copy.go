@@ -44,6 +44,9 @@ type localCopy struct {
 	// firstSync is when the copy was first brought up to date. The copy contains every command that was committed
 	// before lastSync.
 	firstSync, lastSync time.Time
+	// lastForget is when the copy last applied a Forget command, or took over a whole state, which may include one.
+	// Every process tracks this time, because any of them may become the directory group's leader.
+	lastForget time.Time
 }
 
 func openCopy(dir string, log *slog.Logger) *localCopy {
@@ -133,7 +136,7 @@ func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	before := d.saved
 	switch {
 	case peers != nil && peers.Index > d.applied.Index:
-		d.saved = peers
+		d.saved, d.lastForget = peers, time.Now()
 		d.fetched++
 	case peers != nil, !m.byPeer && m.fetched == d.fetched:
 		d.saved = nil
@@ -155,6 +158,13 @@ func (d *localCopy) currentWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastSync) < limit
+}
+
+// forgotWithin reports whether the directory group may have forgotten a process less than limit ago.
+func (d *localCopy) forgotWithin(limit time.Duration) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return time.Since(d.lastForget) < limit
 }
 
 // age returns how long ago the copy was first up to date.
@@ -241,6 +251,9 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 		}
 		d.mu.Lock()
 		refusal := d.applied.Apply(e.Index, cmd, &ch)
+		if cmd.Forget != "" {
+			d.lastForget = time.Now()
+		}
 		d.mu.Unlock()
 		b.SetResult(i, refusal)
 		steps = append(steps, directory.EncodeStep(e.Index, cmd)...)
@@ -280,7 +293,7 @@ func (d *localCopy) Restore(r fsm.SnapshotReader) error {
 	}
 	defer d.write()()
 	d.mu.Lock()
-	d.applied = s
+	d.applied, d.lastForget = s, time.Now()
 	d.mu.Unlock()
 	d.publish(directory.Changes{All: true}, nil)
 	return nil

@@ -52,6 +52,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 		c.dir.read(func(s *directory.State) { waits, due = collector.Observe(s, time.Since(begun)) })
 		if due {
 			poll := c.poll(ctx)
+			poll.Partial = c.dir.forgotWithin(collector.Expiry)
 			var commands []directory.Command
 			c.dir.read(func(s *directory.State) {
 				commands = collector.Decide(s, time.Since(begun), poll)

@@ -214,3 +214,23 @@ func TestARetryAfterALostAnswerNeitherReachesNorDeniesALaterGroup(t *testing.T) 
 		require.Zero(t, r.routedSum("n3", "acme"))
 	})
 }
+
+// No poll asks a forgotten process, which may still trust its copy, and answer stale queries of the deleted group.
+func TestNewDirectoryLeaderReservesNameForForgottenProcess(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r, _ := newSplitRig(t, slowBeats)
+		old, forgotten := r.leader(), r.up["n6"]
+		require.NoError(t, forgotten.sync(r.minute()))
+		r.cutOff("n6")
+		require.NoError(t, old.propose(r.minute(), directory.Command{Forget: "n6"}))
+		_, err := old.pilot.Node().TransferLeadership(r.minute(), "")
+		require.NoError(t, err)
+
+		require.NoError(t, old.Delete(r.minute(), "acme"))
+		require.NoError(t, old.Create(r.minute(), "acme"))
+
+		sum, err := tallySum.Do(r.within(time.Second), forgotten.Group("acme"), struct{}{}, node.Mode(node.Stale))
+		require.Error(t, err, "the deleted group has answered %d", sum)
+	})
+}

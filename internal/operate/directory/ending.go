@@ -55,22 +55,6 @@ type Collector struct {
 
 	// since holds when the collector first saw each pending deletion or reservation, by log index.
 	since map[raft.Index]time.Duration
-
-	// processes are the processes that were registered at the last call of noteForgotten.
-	processes []raft.PeerID
-	// unpolledUntil is when the state copies of all removed processes have expired. Polls skip a removed process,
-	// although that process may have fetched a copy just before its removal.
-	unpolledUntil time.Duration
-}
-
-// noteForgotten extends unpolledUntil if a process was forgotten since the last call.
-func (c *Collector) noteForgotten(s *State, now time.Duration) {
-	for _, id := range c.processes {
-		if _, listed := s.processes[id]; !listed {
-			c.unpolledUntil = now + c.Expiry
-		}
-	}
-	c.processes = slices.AppendSeq(c.processes[:0], maps.Keys(s.processes))
 }
 
 // Poll is the result of asking all processes whether their copies have reached an index.
@@ -80,12 +64,14 @@ type Poll struct {
 	Behind []raft.PeerID
 	// Lost lists the silent processes that an operator has declared permanently gone.
 	Lost []raft.PeerID
+	// Partial is true if a process may have been forgotten within Collector.Expiry. The poll has not asked that process,
+	// which may still trust its copy.
+	Partial bool
 }
 
 // Observe records the pending deletions and reserved names. waits is true if there are any, and due is true if a poll
 // could resolve some of them now.
 func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
-	c.noteForgotten(s, now)
 	since := map[raft.Index]time.Duration{}
 	age := func(i raft.Index) time.Duration {
 		at, known := c.since[i]
@@ -127,8 +113,7 @@ func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Comm
 	for some := range slices.Chunk(ended, maxCollected) {
 		commands = append(commands, Command{Ended: some})
 	}
-	c.noteForgotten(s, now)
-	allHavePoll := len(p.Behind) == 0 && now >= c.unpolledUntil
+	allHavePoll := len(p.Behind) == 0 && !p.Partial
 	var release raft.Index
 	for _, at := range s.reserved {
 		if older(at, c.Expiry) || at <= p.Index && allHavePoll {

@@ -96,15 +96,10 @@ func TestANameStaysReservedForAProcessThatWasJustForgotten(t *testing.T) {
 	d := newTester(t)
 	g := d.ready("g")
 	c := Collector{Patience: time.Second, Expiry: expiry}
-	c.Observe(d.State, 0)
-
-	d.do(Command{Forget: "e"})
-	c.Observe(d.State, time.Second)
 	d.do(Command{Delete: &Delete{"g", g.Created, true}})
 	d.do(Command{Ended: []raft.GroupID{g.ID}})
 	c.Observe(d.State, 5*time.Second)
 
-	allHaveIt := Poll{Index: d.Index}
-	require.Empty(t, c.Decide(d.State, expiry, allHaveIt))
-	require.Equal(t, []Command{{Release: d.Index}}, c.Decide(d.State, time.Second+expiry, allHaveIt))
+	require.Empty(t, c.Decide(d.State, expiry, Poll{Index: d.Index, Partial: true}))
+	require.Equal(t, []Command{{Release: d.Index}}, c.Decide(d.State, expiry, Poll{Index: d.Index}))
 }
