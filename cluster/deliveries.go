@@ -39,11 +39,11 @@ const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 // mustAwaitDeliveries reports whether a deletion must wait until the group's leader confirms that all events are
 // delivered.
 //
-// A program without feeds must be able to delete a group that is broken, or whose leader runs release 7. But the leader
-// may run a newer program that does deliver events. So this process asks the leader once, and waits only if the leader
-// reports undelivered events.
+// It must if the program of any process has a feed. A cluster without feeds must be able to delete a group that is
+// broken, or whose leader runs release 7. But the group may have events of a feed that was removed. So this process then
+// asks the leader once, and waits only if the leader reports undelivered events.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
-	if bridge.Find[bridge.Delivering](c.router.sample).MayDeliver() {
+	if c.hasFeeds() || c.anyProcess(func(p directory.Process) bool { return p.Labels[feedsLabel] != "" }) {
 		return true
 	}
 	if g.Phase != directory.Ready && g.Phase != directory.Found {

@@ -175,6 +175,7 @@ func TestGroupThatCannotTellIsOnlyDiscarded(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		b := newBilling(t)
+		require.NoError(t, operated{b.up["n1"]}.Pause(b.minute(), true))
 		for _, c := range b.up {
 			if n, runs := c.host.Group(c.dir.group("acme").ID); runs {
 				require.NoError(t, n.Stop(b.minute()))
@@ -183,6 +184,11 @@ func TestGroupThatCannotTellIsOnlyDiscarded(t *testing.T) {
 		err := b.up["n1"].Delete(b.within(5*time.Second), "acme")
 		require.ErrorIs(t, err, typed.ErrUndelivered)
 		require.ErrorContains(t, err, "the group does not answer")
+
+		b.app = typed.New[tally]()
+		withoutFeed := b.start("n4")
+		b.awaitRegistered("n4")
+		require.ErrorIs(t, withoutFeed.Delete(b.within(5*time.Second), "acme"), typed.ErrUndelivered)
 
 		require.NoError(t, b.up["n1"].Discard(b.minute(), "acme"))
 		_, err = b.write()

@@ -248,7 +248,7 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
-		ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr(), Zone: c.opts.Zone, Labels: c.opts.Labels,
+		ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr(), Zone: c.opts.Zone, Labels: c.recordLabels(),
 		MaxGroups: keeper.MaxGroups(), Run: c.run,
 	}
 	missing := func(s *directory.State) bool {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,11 +26,35 @@ func withFeatures(id raft.PeerID, labels map[string]string) map[string]string {
 	return more
 }
 
-func allUnderstandExpiringKeys(directory *raft.Configuration) bool {
-	return !slices.ContainsFunc(directory.Members(), func(p raft.Peer) bool {
-		return directory.Description(p.ID).Labels[expiringKeysLabel] == ""
+func allUnderstandExpiringKeys(conf *raft.Configuration) bool {
+	return !slices.ContainsFunc(conf.Members(), func(p raft.Peer) bool {
+		return conf.Description(p.ID).Labels[expiringKeysLabel] == ""
 	})
 }
 
 // KeysMayExpire implements bridge.Router.
 func (r *route) KeysMayExpire() bool { return r.c.dir.keysMayExpire.Load() }
+
+// feedsLabel is set in the directory group's record of each process whose program has a feed. The record outlasts the
+// process for as long as a group may have a replica there.
+const feedsLabel = "jraft/feeds"
+
+// recordLabels returns the labels for this process's record in the directory group.
+func (c *Cluster) recordLabels() map[string]string {
+	labels := map[string]string{}
+	maps.Copy(labels, c.opts.Labels)
+	if c.hasFeeds() {
+		labels[feedsLabel] = "1"
+	}
+	return labels
+}
+
+func (c *Cluster) hasFeeds() bool {
+	return bridge.Find[bridge.Delivering](c.router.sample).MayDeliver()
+}
+
+// anyProcess reports whether the local copy lists a process for which matches returns true.
+func (c *Cluster) anyProcess(matches func(directory.Process) bool) (found bool) {
+	c.dir.read(func(s *directory.State) { found = slices.ContainsFunc(s.Processes(), matches) })
+	return found
+}

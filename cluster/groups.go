@@ -166,7 +166,7 @@ func whyNotDeleted(g directory.Group) string {
 //
 // If the group has deliveries, Delete first lets them finish, and the group refuses some commands meanwhile. That
 // includes deliveries which the group has begun, and which this program does not have. If events still wait after a
-// minute or when ctx ends, or the application has a feed and the group can't tell, the error wraps
+// minute or when ctx ends, or any process's program has a feed and the group can't tell, the error wraps
 // [typed.ErrUndelivered], and the group continues. [Cluster.Discard] deletes it anyway.
 //
 // Delete waits until ctx ends for the directory group, and for a majority of the group. A group that has no majority,
