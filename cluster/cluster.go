@@ -94,6 +94,7 @@ func Start[S any](
 func (c *Cluster) start() error {
 	c.dir = openCopy(c.directoryPath(), c.log)
 	c.atStop(c.dir.close)
+	c.holdIncompleteGroups()
 	if err := c.startReplicas(); err != nil {
 		return err
 	}

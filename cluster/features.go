@@ -3,6 +3,7 @@ package cluster
 import (
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -43,6 +44,7 @@ const feedsLabel = "jraft/feeds"
 func (c *Cluster) recordLabels() map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, c.opts.Labels)
+	labels[versionLabel] = strconv.FormatUint(uint64(c.version), 10)
 	if c.hasFeeds() {
 		labels[feedsLabel] = "1"
 	}

@@ -96,3 +96,26 @@ func TestRepairPassesOverAProcessWhoseProgramIsTooOld(t *testing.T) {
 		require.Less(t, time.Since(begun), 20*time.Second)
 	})
 }
+
+func TestGroupThatLacksVotersKeepsItsVersionForOlderProcesses(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		require.NoError(t, operated{r.leader()}.Pause(r.minute(), true))
+		id := r.createWith("acme", 7)
+		_, err := r.member("n1", id).ChangePeers(r.minute(), node.Remove("n3"))
+		require.NoError(t, err)
+		upgrade := func(p raft.PeerID) { r.stop(p); r.start(p); r.awaitRegistered(p) }
+		version := func() uint32 { return r.member("n1", id).Status().Configuration.Version }
+
+		r.app = typed.New[tally](typed.Since(1))
+		typed.Command(r.app, "add", func(*tally, raft.Entry, int) (int, error) { return 0, nil })
+		upgrade("n1")
+		upgrade("n2")
+		time.Sleep(20 * time.Second)
+		require.Zero(t, version(), "only n3 can take the third replica")
+
+		upgrade("n3")
+		r.eventually("the version has risen", func() bool { return version() == 1 })
+	})
+}

@@ -41,6 +41,8 @@ type Inside[N, A, R any] interface {
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)
+	// SetMinVotersToUpgrade keeps each group with fewer voters from raising its version.
+	SetMinVotersToUpgrade(voters int)
 	// SeemsDown reports whether a peer's Host is silent or stalled.
 	SeemsDown(peer raft.PeerID) bool
 }

@@ -26,6 +26,8 @@ const startPatience = 10
 // upgrades tracks the progress of a rolling upgrade, as the groups of one Host see it.
 type upgrades struct {
 	limits atomic.Pointer[versionLimits] // nil in the private Host of a standalone replica
+	// minVoters is how many voters a group needs to raise its version.
+	minVoters atomic.Int64
 
 	mu sync.Mutex
 	// gaps counts the groups that report each versionGap.
@@ -77,7 +79,7 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 
 // withheldVersions returns how far below Options.Version this member must keep its group's version.
 func (l *loop) withheldVersions() uint32 {
-	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() {
+	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() || l.lacksVotersToUpgrade() {
 		return o.Version
 	}
 	limits := l.replica.host.upgrades.limits.Load()
@@ -95,6 +97,23 @@ func (l *loop) withheldVersions() uint32 {
 		return runs - limit
 	}
 	return 0
+}
+
+// SetMinVotersToUpgrade keeps each group with fewer voters from raising its version.
+func (h *Host) SetMinVotersToUpgrade(voters int) {
+	if h.upgrades.minVoters.Swap(int64(voters)) != int64(voters) {
+		h.wakeOutdated()
+	}
+}
+
+func (l *loop) lacksVotersToUpgrade() bool {
+	needed := int(l.replica.host.upgrades.minVoters.Load())
+	if needed == 0 {
+		return false
+	}
+	conf := &l.replica.view.Load().Configuration
+	isNew := l.beganEmpty && conf.Version == 0 // a new group must not be left without any version
+	return !isNew && len(conf.Voters) < needed
 }
 
 // gapsIn returns the version gaps of this member's group. A removed member reports no gaps, because it never learns of
@@ -182,9 +201,13 @@ func (h *Host) changeUpgrades(change func()) {
 	}
 	before := u.limits.Swap(next)
 	u.mu.Unlock()
-	if before.starting == next.starting && maps.Equal(before.lowest, next.lowest) {
-		return
+	if before.starting != next.starting || !maps.Equal(before.lowest, next.lowest) {
+		h.wakeOutdated()
 	}
+}
+
+// wakeOutdated gives a turn to each member whose group has a lower version than the member's program.
+func (h *Host) wakeOutdated() {
 	for _, r := range h.members() {
 		if r.view.Load().Configuration.Version < r.opts.Version {
 			r.inbox.poke()
