@@ -24,7 +24,7 @@ import (
 const clientsID = "clients"
 
 // clients is the system that runs in the clients' process. It sends requests to the servers round-robin, as a load
-// balancer or etcd's client does. It never retries.
+// balancer or etcd's client does. Package client chooses the server itself, and is the only client that retries.
 type clients struct {
 	system  string
 	servers map[string]store // by id
@@ -52,6 +52,13 @@ func (*clients) stop() error                        { return nil }
 
 func (c *clients) start(peers []peer) error {
 	c.servers = map[string]store{}
+	if c.system == nameServiceClient || c.system == nameServiceAtomic {
+		shared, err := newClientStore(peers)
+		for _, p := range peers {
+			c.servers[p.ID] = shared
+		}
+		return err
+	}
 	for _, p := range peers {
 		config, err := clientTLS()
 		if err != nil {
@@ -117,10 +124,12 @@ func (c *clients) do(r request) (a answer, err error) {
 type httpStore struct {
 	url    string
 	client *http.Client
+	// withoutKeys stops package client from adding idempotency keys of its own.
+	withoutKeys bool
 }
 
 func newHTTPStore(addr string, config *tls.Config, http2 bool) httpStore {
-	return httpStore{"https://" + addr + "/kv/", &http.Client{Transport: &http.Transport{
+	return httpStore{url: "https://" + addr + "/kv/", client: &http.Client{Transport: &http.Transport{
 		TLSClientConfig: config, ForceAttemptHTTP2: http2, MaxIdleConnsPerHost: 1 << 16,
 	}}}
 }
@@ -136,7 +145,7 @@ func (s httpStore) send(method, key string, body io.Reader, idempotencyKey strin
 	if err != nil {
 		return err
 	}
-	if idempotencyKey != "" {
+	if idempotencyKey != "" || s.withoutKeys && body != nil {
 		q.Header.Set("Idempotency-Key", idempotencyKey)
 	}
 	r, err := s.client.Do(q)

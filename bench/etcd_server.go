@@ -22,11 +22,20 @@ type etcdServer struct {
 	url     string // the base URL of the metrics endpoint
 }
 
+// buildEtcd builds etcd's server into dir, from the version in go.mod, and returns the path of the program.
+func buildEtcd(dir string) (string, error) {
+	program := filepath.Join(dir, "etcd")
+	if text, err := exec.Command("go", "build", "-o", program, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building etcd failed: %w: %s; run this command in the directory bench, or name a program with -etcd", err, text)
+	}
+	return program, nil
+}
+
 // findEtcd returns the version of the program, or why it can't be run.
 func findEtcd(program string) (version string, err error) {
 	text, err := exec.Command(program, "--version").Output()
 	if err != nil {
-		return "", fmt.Errorf("%w; install etcd 3.4 or later, or name it with -etcd", err)
+		return "", fmt.Errorf("%w; -etcd must name etcd 3.4 or later", err)
 	}
 	line, _, _ := strings.Cut(string(text), "\n")
 	return strings.Replace(line, " Version:", "", 1), nil

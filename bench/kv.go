@@ -1,4 +1,4 @@
-//go:build !older
+//go:build !older || service
 
 package main
 
@@ -109,15 +109,11 @@ type kvServer struct {
 }
 
 func newKVServer(o memberOptions) (system, error) {
-	var opts []typed.Option
-	if o.system != nameServiceClient { // the default limit on keys without an expiry is too low for this write rate
-		opts = append(opts, typed.KeyLimits(time.Minute, 1<<22, 0))
-	}
-	if o.system == nameServiceAtomic {
-		opts = append(opts, typed.Atomic())
-	}
-	return &kvServer{server: server{addr: o.addr}, program: newKVProgram(opts...)}, nil
+	return &kvServer{server: server{addr: o.addr}, program: newKVProgram(kvOptions(o.system)...)}, nil
 }
+
+// manyKeys makes room for the idempotency keys of clients that write as fast as they can.
+var manyKeys = typed.KeyLimits(time.Minute, 1<<22, 0)
 
 func (s *kvServer) start(peers []peer) error {
 	var seeds []string

@@ -11,9 +11,9 @@ import (
 // The script build-baseline compiles this program against an older library. This file has stubs for the systems that
 // need the current library.
 
-var errOlder = errors.New("a baseline only runs " + nameJraft)
+var errOlder = errors.New("the baseline's release can't run this system")
 
-func newKVServer(memberOptions) (system, error)   { return nil, errOlder }
+func newClientStore([]peer) (store, error)        { return nil, errOlder }
 func newRetryingClients() (system, error)         { return nil, errOlder }
 func newBulkMember(memberOptions) (system, error) { return nil, errOlder }
 

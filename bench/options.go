@@ -73,7 +73,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		nameJraft+" only")
 	f.BoolVar(&o.follower, "follower", false, "run the clients in a follower's process; "+
 		nameJraft+" only")
-	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+" in this `program`, which is "+
+	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+", or with -servers the service, in this `program`, which is "+
 		"bench as built with another version")
 	keys := f.String("keys", "10000", "with -servers: how many keys are put and got; with -large: a "+
 		"`list` of such numbers")
@@ -105,7 +105,9 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
 			", and -delay can't be negative")
 	}
-	if o.systems, err = parseSystems(*systems, o.servers); o.baseline != "" && !o.servers {
+	if o.systems, err = parseSystems(*systems, o.servers); o.baseline != "" && o.servers {
+		o.systems = append(o.systems, nameServiceBaseline)
+	} else if o.baseline != "" {
 		o.systems = append(o.systems, nameBaseline)
 	}
 	return o, err
@@ -123,7 +125,7 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"a minute of "+timelineCell+" in "+nameJraft+", if nothing else is asked for")
 	f.BoolVar(&o.servers, "servers", false, "instead, compare a typed service with etcd's server, "+
 		"through TLS")
-	f.StringVar(&o.etcd, "etcd", "etcd", "with -servers: etcd's `program`")
+	f.StringVar(&o.etcd, "etcd", "", "with -servers: etcd's `program`; default: build the version in go.mod")
 	f.BoolVar(&o.large, "large", false, "instead, take a typed service with many keys through "+
 		"snapshots and restarts, and fail after an election or a failed write")
 	f.BoolVar(&o.sustain, "sustain", false, "instead, load a typed service through package client with more idempotency "+
@@ -180,7 +182,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 		}
 	case o.servers:
 		defaults = map[string]string{
-			"systems": strings.Join(serverSystems, ","), "cells": serverCells, "warm": "1s",
+			"systems": strings.Join(serverSystems, ","), "cells": serverCells, "time": "3s",
 		}
 	case o.large:
 		defaults = map[string]string{"keys": "200000,2000000", "cells": "128x64"}

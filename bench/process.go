@@ -34,6 +34,9 @@ func startMember(system, id string, o options, more ...string) (*process, error)
 	if system == nameBaseline {
 		return startProgram(o.baseline, id, append(args, "-system", nameJraft)...)
 	}
+	if system == nameServiceBaseline {
+		return startProgram(o.baseline, id, append(args, "-system", nameService)...)
+	}
 	if system == nameEtcdServer {
 		args = append(args, "-etcd", o.etcd)
 	}

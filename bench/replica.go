@@ -1,4 +1,4 @@
-//go:build !older
+//go:build !older || service
 
 package main
 

@@ -11,12 +11,10 @@ import (
 const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 
 // serverSystems have their clients in a process of their own.
-var serverSystems = []string{nameService, nameServiceH2, nameServiceAtomic, nameEtcdServer}
+var serverSystems = []string{nameServiceClient, nameServiceAtomic, nameService, nameServiceH2, nameEtcdServer}
 
 // isService reports whether a system is the typed service of kv.go.
-func isService(system string) bool {
-	return system == nameServiceClient || system != nameEtcdServer && slices.Contains(serverSystems, system)
-}
+func isService(system string) bool { return strings.HasPrefix(system, nameService) }
 
 // startClients waits until all three servers are ready, and then starts the clients' process.
 func (c *cluster) startClients(o options) (err error) {
@@ -72,7 +70,15 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 	if at < 0 {
 		return o, ""
 	}
-	version, err := findEtcd(o.etcd)
+	var version string
+	var err error
+	if o.etcd == "" {
+		fmt.Fprintln(progress, "building etcd's server, which takes a few minutes the first time")
+		o.etcd, err = buildEtcd(o.dir)
+	}
+	if err == nil {
+		version, err = findEtcd(o.etcd)
+	}
 	if err == nil {
 		return o, "`" + nameEtcdServer + "` is " + version + ".\n"
 	}

@@ -30,7 +30,7 @@ var quickServers = []string{
 func TestServiceIsMeasuredWithoutEtcd(t *testing.T) {
 	out := output(t, append(quickServers, "-etcd", filepath.Join(t.TempDir(), "etcd"))...)
 	require.Contains(t, out, "`etcd-server` was skipped: ")
-	require.Contains(t, out, "| service | service-h2 | service-atomic |\n")
+	require.Contains(t, out, "| service-client | service-atomic | service | service-h2 |\n")
 	for _, row := range []string{"128 B x 4", "keyed write 128 B x 4", "read x 4"} {
 		require.Regexp(t, `\| `+row+`( \| [1-9][\d,]*){2} \|`, out)
 	}
@@ -40,7 +40,7 @@ func TestEtcdServersAreMeasured(t *testing.T) {
 	if _, err := findEtcd("etcd"); err != nil {
 		t.Skip(err)
 	}
-	out := output(t, append(quickServers, "-systems", "service,etcd-server")...)
+	out := output(t, append(quickServers, "-systems", "service,etcd-server", "-etcd", "etcd")...)
 	require.Regexp(t, `\| read x 4 \| [\d,]+ \([\d.]+\) \| [1-9][\d,]* \|`, out)
 	_, syncs, _ := strings.Cut(out, "Syncs")
 	require.NotRegexp(t, `128 B x 4 .* 0\.000 `, syncs)

@@ -29,7 +29,7 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
-	c, err := startCluster(nameServiceClient, o)
+	c, err := startCluster(nameServiceSustain, o)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,6 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-
-	retrying "github.com/jraft-go/jraft/client"
 )
 
 // retryingClients is the system in the clients' process of -sustain. All its clients share one Transport of package client.
@@ -32,14 +30,9 @@ func (*retryingClients) syncs() uint64                      { return 0 }
 func (*retryingClients) stop() error                        { return nil }
 
 func (c *retryingClients) start(peers []peer) error {
-	var urls []string
-	for _, p := range peers {
-		urls = append(urls, "https://"+p.port(portClients))
-	}
-	config, err := clientTLS()
-	transport := retrying.New(urls...)
-	transport.Base, c.network = c, &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}
-	c.store = httpStore{"/kv/", &http.Client{Transport: transport}}
+	transport, err := newClientTransport(peers)
+	transport.Base, c.network = c, &http.Transport{TLSClientConfig: transport.TLSClientConfig, ForceAttemptHTTP2: true}
+	c.store = httpStore{url: "/kv/", client: &http.Client{Transport: transport}}
 	return err
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 )
 
 // peer is one of the three members.
@@ -43,12 +42,21 @@ const (
 	nameEtcd        = "etcd"
 	nameDragonboat  = "dragonboat"
 
-	nameService       = "service"        // a typed service, through HTTP/1.1
-	nameServiceH2     = "service-h2"     // the same through HTTP/2
-	nameServiceAtomic = "service-atomic" // the service with typed.Atomic, through HTTP/1.1
-	nameServiceClient = "service-client" // the service with the default limits of keys, through package client
-	nameEtcdServer    = "etcd-server"
-	nameBulk          = "bulk" // used by the subcommand install
+	// nameService is the key-value service, called through HTTP/1.1.
+	nameService = "service"
+	// nameServiceH2 is the key-value service, called through the HTTP/2 of net/http.
+	nameServiceH2 = "service-h2"
+	// nameServiceClient is the key-value service, called through package client.
+	nameServiceClient = "service-client"
+	// nameServiceAtomic is the key-value service with typed.Atomic, called through package client.
+	nameServiceAtomic = "service-atomic"
+	// nameServiceBaseline is the key-value service in the program of -baseline, called through HTTP/1.1.
+	nameServiceBaseline = "service-baseline"
+	// nameServiceSustain is the key-value service with the default limits on idempotency keys, for -sustain.
+	nameServiceSustain = "service-sustain"
+
+	nameEtcdServer = "etcd-server"
+	nameBulk       = "bulk" // used by the subcommand install
 )
 
 // ideals are the systems that others are compared with.
@@ -61,7 +69,7 @@ var (
 
 // supports reports whether a system can serve a cell.
 func supports(name string, c cell) bool {
-	if slices.Contains(serverSystems, name) {
+	if isService(name) || name == nameEtcdServer {
 		return c.Kind != kindLease && forwarded[c.Kind] == ""
 	} else if c.Kind == kindKeyed {
 		return false
@@ -82,7 +90,7 @@ func (o memberOptions) newSystem() (system, error) {
 	switch {
 	case o.groups > 0:
 		return newSharded(o)
-	case o.id == clientsID && o.system == nameServiceClient:
+	case o.id == clientsID && o.system == nameServiceSustain:
 		return newRetryingClients()
 	case o.id == clientsID:
 		return &clients{system: o.system}, nil

@@ -1,0 +1,34 @@
+//go:build !older
+
+package main
+
+import (
+	"net/http"
+
+	retrying "github.com/jraft-go/jraft/client"
+)
+
+// newClientTransport returns a Transport of package client for the servers, with its default settings.
+func newClientTransport(servers []peer) (t *retrying.Transport, err error) {
+	var urls []string
+	for _, p := range servers {
+		urls = append(urls, "https://"+p.port(portClients))
+	}
+	t = retrying.New(urls...)
+	t.TLSClientConfig, err = clientTLS()
+	return t, err
+}
+
+// clientStore calls the service through package client.
+type clientStore struct{ httpStore }
+
+func newClientStore(servers []peer) (store, error) {
+	t, err := newClientTransport(servers)
+	return clientStore{httpStore{url: "/kv/", client: &http.Client{Transport: t}}}, err
+}
+
+// put lets package client generate the idempotency key if the write needs a key, because that is how programs use it.
+func (s clientStore) put(key string, value []byte, idempotencyKey string) error {
+	s.withoutKeys = idempotencyKey == ""
+	return s.httpStore.put(key, value, "")
+}
