@@ -62,6 +62,9 @@ func (c *call) attempt(member int) outcome {
 		cancel(nil)
 		response.Body = io.NopCloser(bytes.NewReader(head))
 	}
+	if response.ProtoMajor == 2 {
+		coalesceWrites(w.connection())
+	}
 	if c.write {
 		c.t.clock.observe(member, response)
 	}
@@ -150,6 +153,8 @@ type watchdog struct {
 	timer *time.Timer
 	// dialed is true once the attempt has asked for a connection. connected is true once it has got a connection.
 	dialed, connected, stopped bool
+	// conn is the connection that net/http has chosen for the attempt, or nil.
+	conn net.Conn
 }
 
 // startWatchdog calls cancel if the member is silent for timeout. An attempt that is not repeatable is canceled only
@@ -171,15 +176,24 @@ func silence(d time.Duration) error {
 }
 
 func (w *watchdog) trace() *httptrace.ClientTrace {
-	set := func(flag *bool) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		*flag = true
-	}
 	return &httptrace.ClientTrace{
-		GetConn: func(string) { set(&w.dialed) },
-		GotConn: func(httptrace.GotConnInfo) { set(&w.connected) },
+		GetConn: func(string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.dialed = true
+		},
+		GotConn: func(info httptrace.GotConnInfo) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.connected, w.conn = true, info.Conn
+		},
 	}
+}
+
+func (w *watchdog) connection() net.Conn {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.conn
 }
 
 func (w *watchdog) noteProgress() {

@@ -111,6 +111,9 @@ func (c *call) run() (*http.Response, error) {
 		begun := time.Now()
 		o := c.attempt(member)
 		o.afterDoubt = c.maybeApplied
+		if c.write {
+			c.t.leader.observe(member, o.response)
+		}
 		if !o.retryable {
 			members.noteAnswer(member)
 			return c.finish(o)
@@ -151,7 +154,12 @@ func (c *call) firstMember() int {
 	if named := members.find(c.request.URL); named >= 0 && c.request.Response != nil {
 		return named // a redirect has named this member
 	}
-	from := members.first()
+	if c.write {
+		if leader, ok := c.t.leader.pick(); ok {
+			return members.choose(leader, c.notBefore, time.Now())
+		}
+	}
+	from := members.first(c.write)
 	if failed, ok := c.request.Context().Value(followsKey{}).(*url.URL); ok && members.find(failed) >= 0 {
 		from = members.find(failed) + 1
 	}

@@ -20,9 +20,11 @@ type members struct {
 	// urls have only a scheme and a host, and never change.
 	urls []*url.URL
 
-	mu     sync.Mutex
-	turn   int
-	health []health
+	mu sync.Mutex
+	// readTurn and writeTurn are the members that got the latest read and write. With a single counter, a regular
+	// pattern of reads and writes could keep all writes away from the leader, and the leader would never be found.
+	readTurn, writeTurn int
+	health              []health
 }
 
 // health is the zero value unless the last attempt on a member has failed.
@@ -50,7 +52,8 @@ func newMembers(urls []string) (*members, error) {
 			m.urls = append(m.urls, &url.URL{Scheme: u.Scheme, Host: u.Host})
 		}
 	}
-	m.health, m.turn = make([]health, len(m.urls)), rand.IntN(len(m.urls))
+	m.health = make([]health, len(m.urls))
+	m.readTurn, m.writeTurn = rand.IntN(len(m.urls)), rand.IntN(len(m.urls))
 	return m, nil
 }
 
@@ -69,11 +72,15 @@ func port(u *url.URL) string {
 }
 
 // first returns the member whose turn it is to get a new request.
-func (m *members) first() int {
+func (m *members) first(write bool) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.turn = (m.turn + 1) % len(m.urls)
-	return m.turn
+	turn := &m.readTurn
+	if write {
+		turn = &m.writeTurn
+	}
+	*turn = (*turn + 1) % len(m.urls)
+	return *turn
 }
 
 // choose returns the member for an attempt. It considers the members in order, starting at the index from. The request

@@ -22,7 +22,8 @@ const (
 // the first request.
 //
 // A request is for the service if its URL is only a path, or begins with the URL of any member. It then goes to the next
-// member in turn, except for those that have just failed. Other requests are sent as they are, and only once.
+// member in turn, except for those that have just failed. Writes go to the leader instead, unless the leader is busy or
+// silent. Requests for other hosts are sent as they are, and only once.
 //
 // Every method but GET, HEAD, OPTIONS and TRACE is a write, and gets a new Idempotency-Key unless it has that header.
 // Set your own key if you may repeat the request yourself, for instance after your program has restarted. Set an empty
@@ -63,10 +64,12 @@ type Transport struct {
 	// It is ignored if Base is set.
 	TLSClientConfig *tls.Config
 
-	// Base sends each attempt, and must not repeat writes itself. If it is nil, the Transport has its own connections.
+	// Base sends each attempt, and must not repeat writes itself. If it is nil, the Transport has its own connections,
+	// which are faster under load because concurrent requests share system calls.
 	Base http.RoundTripper
 
 	members *members
+	leader  leaderHint
 	clock   groupClock
 	// invalid is the mistake in the arguments of New.
 	invalid error
@@ -118,7 +121,7 @@ func (t *Transport) sender() http.RoundTripper {
 	t.connect.Do(func() {
 		t.connections = &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
+			DialContext:         dial,
 			TLSClientConfig:     t.TLSClientConfig.Clone(),
 			TLSHandshakeTimeout: 10 * time.Second,
 			ForceAttemptHTTP2:   true,

@@ -1,0 +1,164 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// maxPending is the number of buffered bytes at which Write starts to block. It passes the socket's backpressure on to
+// the writer, and is large enough that the cost of a system call no longer matters.
+const maxPending = 64 << 10
+
+// writeBuffers has the unused write buffers of all connections, so that an idle connection keeps none.
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// coalescingConn is a connection below TLS that lets concurrent HTTP/2 requests share their writes to the socket.
+// Package net/http flushes the headers and the body of each request separately, and each flush would cost a system call
+// here and another in the server.
+//
+// After [coalescingConn.start], Write only appends to a buffer. A goroutine sends that buffer as soon as the other
+// runnable goroutines have run. No write waits for a timer.
+//
+// Close discards buffered bytes. A tls.Conn loses nothing by that: before it closes, it sets a write deadline and
+// writes a final alert, and such a write returns only when the buffer has been sent.
+type coalescingConn struct {
+	net.Conn
+
+	mu sync.Mutex
+	// progress is signaled after each write of buffered bytes to the socket.
+	progress    sync.Cond
+	started     bool
+	hasDeadline bool
+	// pending has the bytes that the flushing goroutine has not taken yet. It is nil if there are none.
+	pending *[]byte
+	// flushing is true while the goroutine that sends pending bytes runs.
+	flushing bool
+	// err is the error from sending buffered bytes. All later writes return it.
+	err error
+}
+
+// newCoalescingConn wraps a connection. Its writes go straight to the socket until [coalescingConn.start] is called.
+func newCoalescingConn(socket net.Conn) *coalescingConn {
+	c := &coalescingConn{Conn: socket}
+	c.progress.L = &c.mu
+	return c
+}
+
+// start makes later writes share system calls. It may be called repeatedly.
+func (c *coalescingConn) start() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.started = true
+}
+
+// Write implements net.Conn. It must not be called concurrently, which tls.Conn never does.
+func (c *coalescingConn) Write(p []byte) (int, error) {
+	buffered, err := c.buffer(p)
+	switch {
+	case err != nil:
+		return 0, err
+	case buffered:
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// buffer appends p to the pending bytes if it may. Otherwise it waits until all earlier bytes have been sent, so that
+// the caller can write p to the socket. A write with a deadline is never buffered, because it must report a timeout.
+func (c *coalescingConn) buffer(p []byte) (buffered bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	size := len(p)
+	if c.pending != nil {
+		size += len(*c.pending)
+	}
+	if c.err != nil || !c.started || c.hasDeadline || size > maxPending {
+		for c.flushing {
+			c.progress.Wait()
+		}
+		return false, c.err
+	}
+	if c.pending == nil {
+		c.pending = writeBuffers.Get().(*[]byte)
+	}
+	*c.pending = append(*c.pending, p...)
+	if !c.flushing {
+		c.flushing = true
+		go c.flush()
+	}
+	return true, nil
+}
+
+// flush sends pending bytes until there are none, or the socket fails.
+func (c *coalescingConn) flush() {
+	for more := true; more; {
+		// Let the requests that are ready to run add their bytes first.
+		runtime.Gosched()
+		c.mu.Lock()
+		batch := c.pending
+		c.pending = nil
+		c.mu.Unlock()
+
+		_, err := c.Conn.Write(*batch)
+		*batch = (*batch)[:0]
+		writeBuffers.Put(batch)
+		if err != nil {
+			// Write has already reported success, so its caller may be waiting for a response. Fail that read.
+			_ = c.Conn.Close()
+		}
+
+		c.mu.Lock()
+		more = err == nil && c.pending != nil
+		c.err, c.flushing = err, more
+		c.progress.Broadcast()
+		c.mu.Unlock()
+	}
+}
+
+// SetDeadline implements net.Conn.
+func (c *coalescingConn) SetDeadline(t time.Time) error {
+	if err := c.SetReadDeadline(t); err != nil {
+		return err
+	}
+	return c.SetWriteDeadline(t)
+}
+
+// SetWriteDeadline implements net.Conn. The deadline also applies to bytes that are still buffered.
+func (c *coalescingConn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hasDeadline = !t.IsZero()
+	return c.Conn.SetWriteDeadline(t)
+}
+
+// CloseWrite passes on the half-close of a plain HTTP/1 connection that has switched protocols.
+func (c *coalescingConn) CloseWrite() error {
+	if socket, ok := c.Conn.(*net.TCPConn); ok {
+		return socket.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// dial opens a connection that [coalesceWrites] can later switch to buffered writes.
+func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	socket, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return newCoalescingConn(socket), nil
+}
+
+// coalesceWrites makes the requests on a TLS connection from [dial] share their system calls. It ignores any other
+// connection. Only HTTP/2 gains from the buffering, because HTTP/1 sends one request at a time.
+func coalesceWrites(conn net.Conn) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		if c, ok := secure.NetConn().(*coalescingConn); ok {
+			c.start()
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"net/http"
+	"sync"
+	"time"
+)
+
+// preferredHeader is the response header with which a leader asks clients to send their writes directly to it.
+const preferredHeader = "Raft-Preferred"
+
+// leaderPatience is how long the leader may answer no write before new writes go to all members in turn again. It is
+// about the time that a group needs to replace a frozen leader.
+const leaderPatience = 500 * time.Millisecond
+
+// leaderHint remembers which member leads, because a write through a follower takes an extra round trip. A wrong hint
+// only costs that round trip, since every member accepts writes.
+type leaderHint struct {
+	mu     sync.Mutex
+	known  bool
+	member int
+	// waitingSince is when the first write after the leader's latest response was sent. It is zero until then.
+	waitingSince time.Time
+}
+
+// pick returns the member for a new write, or false if the leader is unknown or silent.
+func (h *leaderHint) pick() (member int, ok bool) {
+	now := time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.waitingSince.IsZero() {
+		h.waitingSince = now
+	}
+	return h.member, h.known && now.Sub(h.waitingSince) < leaderPatience
+}
+
+// observe updates the hint from a member's response to a write. The response is nil if the attempt has failed.
+func (h *leaderHint) observe(member int, response *http.Response) {
+	preferred := response != nil && response.Header.Get(preferredHeader) != "" &&
+		response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if preferred || member == h.member {
+		h.known, h.member, h.waitingSince = preferred, member, time.Time{}
+	}
+}
