@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/node"
 )
 
 const (
@@ -245,6 +246,9 @@ func (s *Server) serve(
 	ctx context.Context, b Backend, routes http.Handler, stop func() error,
 ) (err error) {
 	s.handleMetrics(b)
+	if n, ok := b.(*node.Node); ok {
+		routes = s.withLeaderHint(n, routes)
+	}
 	s.routes.Store(&routes)
 	if err = s.await(ctx, b); err == nil {
 		s.config.log().Info("service: shutting down", "drain", s.config.Drain)
