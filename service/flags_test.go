@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -33,6 +34,20 @@ func TestWithoutFlagsItIsAGroupOfOneOnLoopback(t *testing.T) {
 	require.Equal(t, []string{"n1", "job-queue", "127.0.0.1:7000", "127.0.0.1:8080"},
 		[]string{string(c.Node.ID), c.Node.Cluster, c.addr(), c.HTTP})
 	require.Equal(t, 10*time.Second, c.RequestTimeout)
+}
+
+func TestMembersCompressOnlyWithTheFlag(t *testing.T) {
+	for arg, want := range map[string]bool{"--compress-raft": true, "--id=n1": false} {
+		a, err := onLoopback(t, "--cluster=c", arg).ListenRaft()
+		require.NoError(t, err)
+		defer a.Close()
+		b, err := onLoopback(t, "--cluster=c", arg).ListenRaft()
+		require.NoError(t, err)
+		defer b.Close()
+		a.Send(b.Addr(), meshtest.Bulk(10_000))
+		meshtest.Until(t, func() bool { return a.Stats().Peers[b.Addr()].SentBytes > 20 }, "the entry is sent")
+		require.Equal(t, want, a.Stats().Peers[b.Addr()].SentBytes < 10_000, arg)
+	}
 }
 
 func TestFlagsBeatVariablesWhichBeatDefaults(t *testing.T) {

@@ -71,6 +71,8 @@ var (
 	logger    = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	everybody = admin.WithAuthorize(func(*http.Request) error { return nil })
 	snapshots = node.SnapshotPolicy{Keep: 1, TrailingEntries: 16}
+
+	grpcOptions = []grpctransport.Option{grpctransport.WithLogger(logger)}
 )
 
 const (
@@ -81,7 +83,7 @@ const (
 func memberOptions() node.Options {
 	return node.Options{
 		ID: raft.PeerID(*id), Cluster: cluster, Dir: *dir, StateMachine: newCounters(), Logger: logger,
-		Transport:       must(grpctransport.Listen(*addr, grpctransport.WithLogger(logger))),
+		Transport:       must(grpctransport.Listen(*addr, grpcOptions...)),
 		ElectionTimeout: electionTimeout, Snapshot: snapshots,
 	}
 }
