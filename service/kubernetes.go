@@ -224,7 +224,7 @@ func (p *pod) decideWhile(
 		}
 		f.Needs = time.Since(p.told) + p.shutdown
 		action, why := statefulset.Decide(f)
-		if broken := f.Broken(time.Now()); action == statefulset.Wait && len(broken) > 0 {
+		if broken := f.ToReplaceByHand(time.Now()); action == statefulset.Wait && len(broken) > 0 {
 			why += ". If a pod stays broken, roll back or correct the release, or replace the pod: " +
 				p.DeleteCommand(broken...)
 		}

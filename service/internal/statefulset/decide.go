@@ -28,6 +28,9 @@ type Pod struct {
 	UnreadySince time.Time
 	// RunningSince is when the service's container last started. It is zero while that container does not run.
 	RunningSince time.Time
+	// Unreachable is true if the pod is unready although its containers were last reported as ready. Kubernetes marks
+	// the pods of a dead node in that way, and keeps listing their containers as running.
+	Unreachable bool
 	// version is the pod's resourceVersion.
 	version string
 }
@@ -35,7 +38,7 @@ type Pod struct {
 func (p Pod) runs() bool { return !p.RunningSince.IsZero() }
 
 // awaitsRepair reports whether the pod runs without being ready, and would get a newer revision if it stopped.
-func (p Pod) awaitsRepair() bool { return p.runs() && !p.Ready && p.Outdated }
+func (p Pod) awaitsRepair() bool { return p.runs() && !p.Unreachable && !p.Ready && p.Outdated }
 
 // View is a StatefulSet at one moment.
 type View struct {

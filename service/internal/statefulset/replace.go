@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Broken returns the ordinals of the pods that have been unready for longer than an election explains, in order.
-func (v View) Broken(now time.Time) []int {
+// broken returns the ordinals of the pods that have been unready for longer than an election explains, in order.
+func (v View) broken(now time.Time) []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Pods)),
 		func(i int) bool { return !lasted(v.Pods[i].UnreadySince, now) })
 }
@@ -24,7 +24,7 @@ func lasted(since, now time.Time) bool { return !since.IsZero() && now.Sub(since
 // The newest revision may itself be the broken one, and an outdated pod may yet recover. Therefore ToReplace picks only
 // one pod, until a pod of the newest revision has kept running for some time.
 func (v View) ToReplace(now time.Time) []int {
-	broken := slices.DeleteFunc(v.Broken(now), func(i int) bool { return !v.Pods[i].Outdated })
+	broken := slices.DeleteFunc(v.broken(now), func(i int) bool { return !v.Pods[i].Outdated })
 	var tried, proven bool
 	for _, p := range v.Pods {
 		if !p.Outdated {
@@ -36,9 +36,26 @@ func (v View) ToReplace(now time.Time) []int {
 		if tried || len(v.Pods) < v.Replicas || len(broken) == 0 {
 			return nil
 		}
-		// Prefer a pod that does not run, because the others can't depend on its vote.
-		first := max(0, slices.IndexFunc(broken, func(i int) bool { return !v.Pods[i].runs() }))
-		broken = broken[first : first+1]
+		broken = []int{v.leastNeeded(broken)}
 	}
 	return slices.DeleteFunc(broken, func(i int) bool { return !v.Pods[i].Deleted.IsZero() })
+}
+
+// ToReplaceByHand returns the ordinals of the broken pods that an operator is advised to stop without waiting. While
+// any pod is ready, the quorum may depend on the vote of a broken pod, so the advice names one pod at a time.
+func (v View) ToReplaceByHand(now time.Time) []int {
+	broken := v.broken(now)
+	if len(broken) > 1 && len(v.Ready()) > 0 {
+		return []int{v.leastNeeded(broken)}
+	}
+	return broken
+}
+
+// leastNeeded returns the ordinal of the pod that is least likely to be voting. The list must not be empty.
+func (v View) leastNeeded(ordinals []int) int {
+	first := slices.IndexFunc(ordinals, func(i int) bool { return !v.Pods[i].runs() })
+	if first < 0 {
+		first = slices.IndexFunc(ordinals, func(i int) bool { return v.Pods[i].Unreachable })
+	}
+	return ordinals[max(0, first)]
 }

@@ -1,6 +1,7 @@
 package statefulset
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,7 @@ func TestToReplace(t *testing.T) {
 		unready  = Pod{Outdated: true, UnreadySince: long, RunningSince: long}
 		broken   = Pod{Outdated: true, UnreadySince: long}
 		deleted  = Pod{Outdated: true, UnreadySince: long, Deleted: noon}
+		deadNode = Pod{Outdated: true, UnreadySince: long, RunningSince: long, Unreachable: true}
 		newRuns  = Pod{UnreadySince: long, RunningSince: long}
 		newFails = Pod{UnreadySince: long, RunningSince: briefly}
 	)
@@ -32,12 +34,46 @@ func TestToReplace(t *testing.T) {
 		"the new revision is untried":          {[]Pod{unready, broken, broken}, []int{1}},
 		"the pod that will try it is deleted":  {[]Pod{deleted, broken, healthy}, nil},
 		"the pod that will try it is missing":  {[]Pod{broken, healthy}, nil},
+		"a dead node could not try it":         {[]Pod{deadNode, broken, unready}, []int{1}},
 		"a pod is briefly unready":             {[]Pod{electing, healthy, newRuns}, nil},
 		"there is no rollout":                  {[]Pod{newFails, newRuns, newRuns}, nil},
 	} {
 		v := View{3, maps.Collect(slices.All(c.pods))}
 		require.ElementsMatch(t, c.want, v.ToReplace(noon), name)
 	}
+}
+
+func TestAdviceSparesUnreadyVoter(t *testing.T) {
+	unready, crashed := Pod{UnreadySince: noon, RunningSince: noon}, Pod{UnreadySince: noon}
+	advice := func(pods ...Pod) []int {
+		return View{3, maps.Collect(slices.All(pods))}.ToReplaceByHand(noon.Add(patience))
+	}
+	require.Equal(t, []int{1}, advice(unready, crashed, Pod{Ready: true}))
+	require.Equal(t, []int{0}, advice(unready, unready, Pod{Ready: true}))
+	require.Equal(t, []int{0, 1, 2}, advice(unready, crashed, crashed))
+}
+
+// The node of pod 1 is dead, so pod 2 is ready only because the unready pod 0 votes.
+func TestRolloutKeepsQuorumBesideDeadNode(t *testing.T) {
+	pod := func(ordinal int, ready, containersReady string) string {
+		return fmt.Sprintf(`{"metadata": {"name": "my-q-%d"}, "status": {
+			"conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": "2026-01-01T11:00:00Z"},
+				{"type": "ContainersReady", "status": %q}],
+			"containerStatuses": [{"name": "service", "state": {"running": {"startedAt": "2026-01-01T10:00:00Z"}}}]}}`,
+			ordinal, ready, containersReady)
+	}
+	s := open(t, nil)
+	s.client.Transport = answers{`{"spec": {"replicas": 3}, "status": {"updateRevision": "new"}}`,
+		fmt.Sprintf(`{"items": [%s, %s, %s]}`, pod(0, "False", "False"), pod(1, "False", "True"), pod(2, "True", "True"))}
+	v, err := s.View(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []int{1}, v.ToReplace(noon))
+
+	voter := v.Pods[0]
+	voter.Deleted, voter.Grace = noon, time.Hour
+	v.Pods[0] = voter
+	action, why := Decide(&Facts{View: v, Steady: patience, Self: 0, Voters: 3})
+	require.Equal(t, Wait, action, why)
 }
 
 // fault is what is wrong with a pod of the model.

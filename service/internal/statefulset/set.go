@@ -212,11 +212,16 @@ func (p *pod) view(targetRevision string) Pod {
 		UnreadySince: p.Metadata.CreationTimestamp,
 		version:      p.Metadata.ResourceVersion,
 	}
+	var containersReady bool
 	for _, c := range p.Status.Conditions {
-		if c.Type == "Ready" {
+		switch c.Type {
+		case "Ready":
 			v.Ready, v.UnreadySince = c.Status == "True", c.LastTransitionTime
+		case "ContainersReady":
+			containersReady = c.Status == "True"
 		}
 	}
+	v.Unreachable = containersReady && !v.Ready
 	if v.Ready {
 		v.UnreadySince = time.Time{}
 	}
