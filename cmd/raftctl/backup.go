@@ -45,6 +45,9 @@ deletes no good one, and neither does a backup of a group that was bootstrapped 
 			if flags.keep > 0 {
 				return t.keepBackup(ctx, args[0], flags)
 			}
+			if kept, _ := listKept(args[0]); len(kept) > 0 {
+				return failed(fmt.Errorf("%s is a directory of backups", args[0]), "name a new file in that directory")
+			}
 			return t.writeBackup(args[0], func(w io.Writer) error { return t.downloadAny(ctx, flags, w) })
 		})}
 	c.Flags().IntVar(&flags.keep, "keep", 0, "write into a directory, and keep this `number` of backups there")

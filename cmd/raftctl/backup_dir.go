@@ -49,8 +49,11 @@ func listKept(dir string) (all []keptBackup, err error) {
 // again has another ID, so backups of its empty state never displace the backups that the operator needs. A flawed
 // backup supersedes only backups with the same flaw. The added backup always stays, even if the clock has gone back.
 func superseded(all []keptBackup, added keptBackup, keep int) (old []keptBackup) {
+	// Backups that are dated after the added backup were taken before the clock went back. They count as the oldest,
+	// or they would stay until their date, and each new backup would delete its predecessor.
+	later := slices.Index(all, added) + 1
 	good := 1
-	for _, k := range slices.Backward(all) {
+	for _, k := range slices.Backward(slices.Concat(all[later:], all[:later])) {
 		switch {
 		case k == added, k.life != added.life, added.flaw != "" && k.flaw != added.flaw:
 		case k.flaw == "" && good < keep:

@@ -67,6 +67,22 @@ func TestRotationKeepsTheGoodBackupsOfEveryLife(t *testing.T) {
 	}
 }
 
+func TestRotationRecoversFromWrongClock(t *testing.T) {
+	for _, wrongYear := range []int{1970, 2099} {
+		dir := t.TempDir()
+		var taken, kept []keptBackup
+		for hour, year := range []int{2027, 2027, wrongYear, wrongYear, 2027, 2027, 2027} {
+			added := newKeptBackup(time.Date(year, 1, 1, hour, 0, 0, 0, time.UTC), 1)
+			taken = append(taken, added)
+			err := os.WriteFile(filepath.Join(dir, added.name()), nil, 0o600)
+			require.NoError(t, err)
+			kept, err = rotate(dir, added, 3)
+			require.NoError(t, err)
+		}
+		require.Equal(t, taken[len(taken)-3:], kept, wrongYear)
+	}
+}
+
 // keepOne runs backup --keep, and returns the new file.
 func keepOne(t *testing.T, dir string, args ...string) string {
 	t.Helper()
@@ -134,6 +150,7 @@ func TestFailedBackupReplacesNoGoodOne(t *testing.T) {
 	for _, flag := range []string{"--keep=0", "--stale", "--partial", "--diverged", "--except=a"} {
 		ctl(t, exitUsage, "backup", dir, "--keep=1", flag)
 	}
+	require.Contains(t, ctl(t, exitFailed, "backup", dir), "is a directory of backups")
 	ctl(t, exitUsage, "backup", "-", "--keep=1")
 	ctl(t, exitUsage, "backup", dir, "--verify-with=queue")
 	require.Equal(t, []string{good}, filesLike(t, dir, "*backup*"))
