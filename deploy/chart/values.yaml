@@ -47,12 +47,13 @@ backup:
   # The number of backups that stay on the volume.
   keep: 24
   # Checksums are always verified. With this setting, your program must also be able to load each backup.
+  # The program then gets env and envFrom, but not args.
   verifyWithProgram: true
   # A job that takes longer is stopped, so that the next one can begin.
   timeoutSeconds: 3600
   # The default is the resources of a member, because the verification loads the state.
   resources: {}
-  # The volume needs room for two more backups than it keeps. It is created once, and outlives the release.
+  # The volume needs room for three more backups than it keeps. It is created once, and outlives the release.
   # To enlarge it, use kubectl edit pvc.
   storage:
     size: 10Gi

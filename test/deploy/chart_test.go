@@ -73,6 +73,35 @@ backup: {schedule: "@daily", keep: 7, storage: {existingClaim: safe}, rclone: {d
 	require.NotContains(t, objects, "PersistentVolumeClaim")
 }
 
+func TestChartBackupWithEmptyValuesAndDataMount(t *testing.T) {
+	slow.Test(t)
+	objects := render(t, "deploy/chart", `
+podLabels:
+podAnnotations:
+env:
+resources:
+service:
+serviceAccount:
+volumeMounts: [{name: data, mountPath: /cache, subPath: cache}]
+backup: {schedule: "@daily", timeoutSeconds: null, rclone: {destination: "s:b"}}
+`)
+	require.Contains(t, objects["StatefulSet"], "/cache")
+	require.NotContains(t, objects["CronJob"]+objects["ConfigMap"], "/cache", "these pods have no volume named data")
+	require.NotContains(t, objects["CronJob"], "activeDeadlineSeconds")
+}
+
+// The manual deletes the volumes of a release by this label.
+func TestNoReleaseHasInstanceLabelOfBackups(t *testing.T) {
+	slow.Test(t)
+	claim := render(t, "deploy/chart", "backup: {schedule: '@daily'}")["PersistentVolumeClaim"]
+	_, rest, found := strings.Cut(claim, "app.kubernetes.io/instance: ")
+	require.True(t, found, claim)
+	instance, _, _ := strings.Cut(rest, "}")
+	out, err := run(t, "helm", "template", instance, "deploy/chart", "-f", writeIn(t, t.TempDir(), "q.yaml", requiredValues))
+	require.Error(t, err)
+	require.Contains(t, out, "letters, digits and hyphens")
+}
+
 func TestChartOnOpenShift(t *testing.T) {
 	slow.Test(t)
 	objects := render(t, "deploy/chart", "backup: {schedule: '@daily'}\npodSecurityContext: {fsGroup: 1000680000}",

@@ -1,12 +1,15 @@
-{{- /* These labels differ from the members', so that no Service selects a job, and deleting the members' volumes by label spares the backups. */}}
+{{- /*
+These labels differ from the members', so that no Service selects a job, and deleting the members' volumes by label
+spares the backups. That also holds for the members of a release called NAME-backup, because no name has a dot.
+*/}}
 {{- define "jraft.backupLabels" -}}
-{app.kubernetes.io/name: jraft-backup, app.kubernetes.io/instance: {{ include "jraft.name" . }}-backup}
+{app.kubernetes.io/name: jraft-backup, app.kubernetes.io/instance: {{ include "jraft.name" . }}.backup}
 {{- end }}
 
 {{- /* The template of a pod with the volume of the backups. It ends inside the spec, where the caller adds the containers. */}}
 {{- define "jraft.backupPod" -}}
 metadata:
-  labels: {{ merge (include "jraft.backupLabels" . | fromYaml) .Values.podLabels | toJson }}
+  labels: {{ merge (include "jraft.backupLabels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
   annotations: {{ toJson .Values.podAnnotations }}
 spec:
   {{- include "jraft.podSettings" . | nindent 2 }}
@@ -44,9 +47,16 @@ volumeMounts:
   - {name: backups, mountPath: /backups}
   - {name: tls, mountPath: /secrets/tls}
   - {name: tmp, mountPath: /tmp}
-  {{- range .Values.volumeMounts }}
-  - {{ toJson . }}
-  {{- end }}
+  {{- include "jraft.backupMounts" . | nindent 2 }}
+{{- end }}
+
+{{- /* The value volumeMounts, without the mounts of volumes that only the members have. */}}
+{{- define "jraft.backupMounts" -}}
+{{- range .Values.volumeMounts }}
+{{- if not (has .name (list "data" "password")) }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- /* The pod in which an operator restores a backup. Without arguments, raftctl prints its help and succeeds. */}}

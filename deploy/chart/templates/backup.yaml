@@ -20,7 +20,9 @@ spec:
     metadata:
       labels: {{ include "jraft.backupLabels" . }}
     spec:
-      activeDeadlineSeconds: {{ int $backup.timeoutSeconds }}
+      {{- with $backup.timeoutSeconds }}
+      activeDeadlineSeconds: {{ int . }}
+      {{- end }}
       backoffLimit: 2
       {{- if $backup.rclone.destination }}
       # Another attempt would take another backup, and rotate out a file that may have no copy yet.
@@ -56,9 +58,7 @@ spec:
               volumeMounts:
                 - {name: backups, mountPath: /backups, readOnly: true}
                 - {name: tmp, mountPath: /tmp}
-                {{- range .Values.volumeMounts }}
-                - {{ toJson . }}
-                {{- end }}
+                {{- include "jraft.backupMounts" . | nindent 16 }}
           {{- end }}
 ---
 # The manual passes this pod to kubectl run. A restore is no value of the chart, because a rollback could repeat it.
