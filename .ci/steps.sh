@@ -89,7 +89,7 @@ unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|com
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
     ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow HostsOnline Placement
-    BackupOfHostsAndTheWayBack BackupOfTooFewHostsIsRefused BackupPicksNoSideOfASplitGroup)
+    BackupAndRestoreOfHosts BackupOfTooFewHostsIsRefused BackupPicksNoSideOfASplitGroup)
 raced_pattern="^TestLong($(IFS='|'; echo "${raced[*]}"))\$"
 
 # race ARGUMENT... is go test under the detector, which makes tests so slow that more of them at once would miss their deadlines.

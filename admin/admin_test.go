@@ -274,7 +274,7 @@ func TestChangesNeedAuthorization(t *testing.T) {
 	})
 }
 
-func TestOtherSitesChangeNothing(t *testing.T) {
+func TestCrossOriginRequestsChangeNothing(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		out, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/members?remove=n3", nil)
 		r.Header.Set("Origin", "https://example.org")

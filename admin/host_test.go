@@ -159,7 +159,7 @@ func TestListOfGroups(t *testing.T) {
 	})
 }
 
-func TestVerdictOfAHost(t *testing.T) {
+func TestHostHealthReport(t *testing.T) {
 	withHosts(t, func(t *testing.T, c hosts) {
 		later := func() node.HostHealth {
 			time.Sleep(15 * time.Second)
@@ -197,7 +197,7 @@ func TestVerdictOfAHost(t *testing.T) {
 	})
 }
 
-func TestLookingWakesNoGroup(t *testing.T) {
+func TestStatusRequestsWakeNoGroup(t *testing.T) {
 	withHosts(t, func(t *testing.T, c hosts) {
 		for path := range strings.FieldsSeq("status readyz groups status?group=a members?group=a") {
 			c.ask(200, "GET /"+path)
@@ -215,7 +215,7 @@ func TestLookingWakesNoGroup(t *testing.T) {
 	})
 }
 
-func TestBackupOfAHostAndTheWayBack(t *testing.T) {
+func TestHostBackupAndRestore(t *testing.T) {
 	withHosts(t, func(t *testing.T, old hosts) {
 		large := strings.Repeat("x", 600<<10) // two of them are streamed, and not held in memory
 		old.Apply("n2", "a", large)

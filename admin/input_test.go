@@ -41,7 +41,7 @@ func TestMistypedChangesAreRefused(t *testing.T) {
 	})
 }
 
-func TestBackupsAsTheyAreSent(t *testing.T) {
+func TestRestoreHandlesEachUploadEncoding(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		n := g.Node(g.Leader())
 		var plain, packed bytes.Buffer

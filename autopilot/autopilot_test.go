@@ -240,7 +240,7 @@ func TestLeaderFindsItsOnlySeedAgain(t *testing.T) {
 	})
 }
 
-func TestAdmitDecides(t *testing.T) {
+func TestAdmitControlsWhoJoins(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Admit = func(a autopilot.Applicant) error {
@@ -354,7 +354,7 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-func TestSeedNameAsTyped(t *testing.T) {
+func TestSeedNameInputForms(t *testing.T) {
 	for name, want := range map[string]string{
 		"kv-members:$PORT": "not expanded", "kv-members:70000": "from 1 to 65535",
 		"kv-members:7000 ": `contains " "`, "kv-members:": "need host:port", ":7000": "need host:port",

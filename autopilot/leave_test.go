@@ -48,7 +48,7 @@ func TestMembersLeaveAtOnceAndReturn(t *testing.T) {
 	})
 }
 
-func TestAVoterLeavesOnlyForASuccessor(t *testing.T) {
+func TestVoterLeavesOnlyOnceItHasAReplacement(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.start("012")

@@ -62,7 +62,7 @@ func TestMembersServeAtNewAddresses(t *testing.T) {
 	}
 }
 
-func TestVotersMeetThroughASeedWithoutAVote(t *testing.T) {
+func TestVotersFindEachOtherThroughANonVotingSeed(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Seeds = []string{"m3:1"}

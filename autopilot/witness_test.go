@@ -37,7 +37,7 @@ func TestWitnessBootstrapsAGroupAndIsReplaced(t *testing.T) {
 	})
 }
 
-func TestWitnessComesBeforeTheSecondFullMember(t *testing.T) {
+func TestWitnessStartsBeforeTheSecondFullMember(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Seeds, s.Expect, s.witnesses = []string{"m0:1"}, 1, "1"

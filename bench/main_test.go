@@ -74,7 +74,7 @@ func TestTheWholeToolMeasuresAllSystems(t *testing.T) {
 	require.Empty(t, left, "bench removes what it wrote")
 }
 
-func TestWhatCanNotBeMeasuredIsRefused(t *testing.T) {
+func TestUnmeasurableSettingsAreRefused(t *testing.T) {
 	for want, args := range map[string][]string{
 		"is not a cell":  {"-cells", "x"},
 		"unknown system": {"-systems", "ideal,none"},

@@ -24,7 +24,7 @@ func TestOverloadIsMeasured(t *testing.T) {
 	}
 }
 
-func TestLatencyIsBackWhenMostCommandsAreFast(t *testing.T) {
+func TestLatencyCountsAsRecoveredWhenMostCommandsAreFast(t *testing.T) {
 	var all []single
 	at := time.Duration(0)
 	add := func(n int, took time.Duration) {
@@ -45,7 +45,7 @@ func TestLatencyIsBackWhenMostCommandsAreFast(t *testing.T) {
 	require.Equal(t, slow, recoveryTime(all, usual))
 }
 
-func TestBrokenPromisesAreNamed(t *testing.T) {
+func TestViolatedOverloadGuaranteesAreReported(t *testing.T) {
 	good := overloaded{overload: overloads[0], best: 100, goodput: 90, terms: [2]uint64{3, 3},
 		peaks: []peak{{Resident: 1 << 20}}, back: time.Millisecond}
 	slow, late, elected, fat := good, good, good, good

@@ -116,7 +116,7 @@ func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
 		roundsIn(all, "")[0].worst())
 }
 
-func TestMembersMustHaveAppliedTheSame(t *testing.T) {
+func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
 	state := func(written, unknown uint64, commands ...string) answer {
 		var m machine
 		for _, c := range commands {

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/client"
 )
 
-func TestAFailureAfterARedirectDoesNotDenyTheWrite(t *testing.T) {
+func TestFailureAfterARedirectReportsAnUnknownOutcome(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.transport.RetryFor = -1
 		to := func(status int) http.HandlerFunc { return answer(status, "", "Location", "/next") }
@@ -73,7 +73,7 @@ func TestTheCallersOwnKeyMayHaveBeenUsedBefore(t *testing.T) {
 	})
 }
 
-func TestALaterRefusalDoesNotHideAnAttemptInDoubt(t *testing.T) {
+func TestLaterRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		for _, c := range []struct {
 			status   int

@@ -52,7 +52,7 @@ func TestARequestForAnotherHostIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestWhatIsRetried(t *testing.T) {
+func TestWhichFailuresAreRetried(t *testing.T) {
 	// The classes of failures.
 	const final, unapplied, uncertain = "final", "unapplied", "uncertain"
 	for name, failure := range map[string]struct {
@@ -127,7 +127,7 @@ type countedBody struct {
 
 func (b *countedBody) Close() error { b.closed.Add(1); return nil }
 
-func TestAnyRequestMovesOnIfItCouldNotConnect(t *testing.T) {
+func TestAnyRequestTriesAnotherMemberIfItCouldNotConnect(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.refuse(5)
 		body := &countedBody{Reader: strings.NewReader("job")}
@@ -204,7 +204,7 @@ func TestAMemberThatHangsIsLeftAndAvoided(t *testing.T) {
 	})
 }
 
-func TestNoTimeoutCutsOffWhatIsProgressingOrCannotBeRetried(t *testing.T) {
+func TestNoTimeoutAbortsAProgressingOrUnretriableRequest(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.play(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Hour) })
 		n.succeed("POST", "/", "Idempotency-Key", "")
@@ -235,7 +235,7 @@ func (r slowReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-func TestTheCallerEndsTheAttempts(t *testing.T) {
+func TestCallersContextEndsTheRetries(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		for _, c := range []struct {
 			handler   http.HandlerFunc
@@ -318,7 +318,7 @@ func TestTheExpiryOfAKeyFollowsTheServicesClock(t *testing.T) {
 	})
 }
 
-func TestMistakesFailAtOnce(t *testing.T) {
+func TestInvalidUseFailsImmediately(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()

@@ -25,7 +25,7 @@ func (r *rig) loseDirectory(start ...raft.PeerID) {
 	}
 }
 
-func TestANewDirectoryTakesInTheGroupsBeforeItCreatesOne(t *testing.T) {
+func TestNewDirectoryAdoptsExistingGroupsBeforeCreatingAny(t *testing.T) {
 	slow.Test(t)
 	for name, hold := range map[string]bool{"version 1": true, "version 2": false} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestANewDirectoryTakesInTheGroupsBeforeItCreatesOne(t *testing.T) {
 }
 
 // The directory may be on a process that starts later.
-func TestProcessesWithGroupsFoundNoDirectoryByThemselves(t *testing.T) {
+func TestProcessesWithGroupsDoNotBootstrapADirectory(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
@@ -81,7 +81,7 @@ func TestOneReplicaKeepsTheNameOfItsGroup(t *testing.T) {
 	})
 }
 
-func TestWhatADeletionHasLeftGivesWayToTheGroupThatWorks(t *testing.T) {
+func TestAdoptionPrefersAWorkingGroupToLeftoversOfADeletion(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
@@ -106,7 +106,7 @@ func TestWhatADeletionHasLeftGivesWayToTheGroupThatWorks(t *testing.T) {
 	})
 }
 
-func TestFoundersWithoutGroupsWaitForTheProcessesThatHaveThem(t *testing.T) {
+func TestNewDirectoryWaitsForTheProcessesThatHaveGroups(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t, slowBeats)

@@ -63,7 +63,7 @@ func TestALostDirectoryIsRebuiltByAdoption(t *testing.T) {
 	})
 }
 
-func TestADamagedCopyIsRebuilt(t *testing.T) {
+func TestDamagedCopyOfTheDirectoryIsRebuilt(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
@@ -153,7 +153,7 @@ func TestAMajorityMayChangeItsAddresses(t *testing.T) {
 	})
 }
 
-func TestBootstrapNeverWaitsForTheOrder(t *testing.T) {
+func TestBootstrapNeverRequiresAnExplicitBootstrap(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 0, func(_ *node.HostOptions, o *Options) { o.Bootstrap = node.BootstrapNever })

@@ -171,7 +171,7 @@ func TestDeleteUnderLoadLosesNoAcknowledgedEvent(t *testing.T) {
 	})
 }
 
-func TestGroupThatCannotTellIsOnlyDiscarded(t *testing.T) {
+func TestGroupWithUnknownBacklogCanOnlyBeDiscarded(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		b := newBilling(t)

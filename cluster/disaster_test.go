@@ -139,7 +139,7 @@ func TestRetiredProcessesThatReturnDoNotServeADeletedGroup(t *testing.T) {
 	})
 }
 
-func TestANewDirectoryListsNoGroupsBeforeItHasAll(t *testing.T) {
+func TestNewDirectoryListsNoGroupsUntilAdoptionIsComplete(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)

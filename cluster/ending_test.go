@@ -187,7 +187,7 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 }
 
 // Under version 1 no copy is trusted, so only the lost answer ties the target to its group.
-func TestARetryAfterALostAnswerNeitherReachesNorDeniesALaterGroup(t *testing.T) {
+func TestRetryAfterALostAnswerDoesNotReachOrDenyARecreatedGroup(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = true })

@@ -45,7 +45,7 @@ func (f *foundings) of(id raft.GroupID) int {
 }
 
 // Each emptied process replays the entry that names it as a founder.
-func TestFoundersThatLoseTheirDisksDoNotFoundAgain(t *testing.T) {
+func TestInitialVotersThatLoseTheirDisksDoNotBootstrapAgain(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
@@ -65,7 +65,7 @@ func TestFoundersThatLoseTheirDisksDoNotFoundAgain(t *testing.T) {
 	})
 }
 
-func TestARestartedFounderDoesNotFound(t *testing.T) {
+func TestRestartedInitialVoterDoesNotBootstrap(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
@@ -92,7 +92,7 @@ func TestARestartedFounderDoesNotFound(t *testing.T) {
 	})
 }
 
-func TestAGroupWhoseFoundersDieGetsOthers(t *testing.T) {
+func TestGroupWhoseInitialVotersDieIsPlacedAgain(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
@@ -151,7 +151,7 @@ func (r *rig) awaitRegistered(ids ...raft.PeerID) {
 	}
 }
 
-func TestASlowFoundingGetsMoreTime(t *testing.T) {
+func TestSlowBootstrapGetsMoreTime(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {

@@ -88,7 +88,7 @@ func (r *rig) routedSum(on raft.PeerID, name string) int {
 	return sum
 }
 
-func TestOneReplicaWithDataEndsAFounding(t *testing.T) {
+func TestOneReplicaWithDataCompletesABootstrap(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t)
@@ -102,7 +102,7 @@ func TestOneReplicaWithDataEndsAFounding(t *testing.T) {
 	})
 }
 
-func TestAFoundingThatWasGivenUpKeepsItsData(t *testing.T) {
+func TestAbandonedBootstrapKeepsItsData(t *testing.T) {
 	slow.Test(t)
 	for _, snapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
@@ -158,7 +158,7 @@ func (r *rig) hostWith(id raft.PeerID, g raft.GroupID, sum int) {
 }
 
 // n5 is a Host of another deployment, which was given the wrong seeds.
-func TestANamesakeOfAnAdoptedGroupIsNeitherServedNorDeleted(t *testing.T) {
+func TestOtherGroupWithAnAdoptedIDIsNeitherServedNorDeleted(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)

@@ -35,7 +35,7 @@ func TestTypedCallsReadTheirOwnWritesAndExpectATerm(t *testing.T) {
 	})
 }
 
-func TestAFullTableOfKeysIsInTheVerdict(t *testing.T) {
+func TestFullKeyTableAppearsInTheHealthReport(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		app := typed.New[tally](typed.KeyLimits(time.Hour, 4, 0))
 		touch := typed.Command(app, "touch", func(*tally, raft.Entry, int) (int, error) { return 0, nil })

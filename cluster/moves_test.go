@@ -312,7 +312,7 @@ func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 	})
 }
 
-func TestProcessThatOnlyTheLeaderMissesKeepsItsReplicas(t *testing.T) {
+func TestProcessUnreachableOnlyFromTheLeaderKeepsItsReplicas(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -376,7 +376,7 @@ func TestLongMoveDoesNotResurrectADeletedGroup(t *testing.T) {
 	}
 }
 
-func TestLongFreshLeaderWatchesForItself(t *testing.T) {
+func TestLongNewLeaderMeasuresDowntimeItself(t *testing.T) {
 	onlyLong(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 4)
@@ -434,7 +434,7 @@ var mishaps = map[string]func(w *ward, victim raft.PeerID, last func()){
 	},
 }
 
-func TestLongMishapsEndInOrder(t *testing.T) {
+func TestLongClusterConvergesAfterRandomFaults(t *testing.T) {
 	onlyLong(t)
 	seeds, _ := strconv.ParseUint(os.Getenv("JRAFT_MISHAPS"), 10, 64)
 	for seed := range max(seeds, 3) {

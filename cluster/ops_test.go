@@ -65,7 +65,7 @@ func findingKinds(list []node.HostFinding) (kinds []string) {
 	return slices.Compact(slices.Sorted(slices.Values(kinds)))
 }
 
-func TestTheVerdictFollowsFailuresAtOnce(t *testing.T) {
+func TestHealthReportReflectsFailuresImmediately(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
@@ -197,7 +197,7 @@ func TestTheProcessThatIsAskedAuthorizes(t *testing.T) {
 	})
 }
 
-func TestBothSidesOfAPartitionGiveAVerdictInTime(t *testing.T) {
+func TestBothSidesOfAPartitionReportHealthInTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))

@@ -66,7 +66,7 @@ func (m faultyMachine) Apply(e raft.Entry) any {
 	return m.StateMachine.Apply(e)
 }
 
-func TestProcessesAreReplacedByTheProbeAlone(t *testing.T) {
+func TestReadinessProbeSufficesToReplaceProcesses(t *testing.T) {
 	slow.Test(t)
 	for name, successors := range map[string][]raft.PeerID{
 		"same ids": {"n1", "n2", "n3"}, "new ids": {"n4", "n5", "n6"},
@@ -119,7 +119,7 @@ func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
 	})
 }
 
-func TestOnlyTheProcessThatAGroupMissesIsUnready(t *testing.T) {
+func TestOnlyTheProcessWithAMissingReplicaIsUnready(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -156,7 +156,7 @@ func (r *routes) withFatal(after time.Duration) (fatal *typed.QueryOf[int, int],
 	return fatal, ended
 }
 
-func TestQueryEndsOnlyOneProcess(t *testing.T) {
+func TestFatalQueryCrashesOnlyOneProcess(t *testing.T) {
 	slow.Test(t)
 	for name, c := range map[string]struct {
 		mode  node.ReadMode
@@ -179,7 +179,7 @@ func TestQueryEndsOnlyOneProcess(t *testing.T) {
 	}
 }
 
-func TestWatchEndsOnlyOneProcess(t *testing.T) {
+func TestFatalWatchCrashesOnlyOneProcess(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		fatal, ended := r.withFatal(5 * time.Millisecond)

@@ -193,7 +193,7 @@ func TestRoutedLargeCommandsAndResults(t *testing.T) {
 	})
 }
 
-func TestRoutePassesOverAFrozenLeader(t *testing.T) {
+func TestRouteSkipsAFrozenLeader(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.outsider, 1)
@@ -214,7 +214,7 @@ func TestRoutePassesOverAFrozenLeader(t *testing.T) {
 	})
 }
 
-func TestRouteHeedsTheBeat(t *testing.T) {
+func TestRouteUsesHostHeartbeats(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		frozen := r.leader.hostOpts.ID
@@ -268,7 +268,7 @@ func TestRoutesNeedNoDirectory(t *testing.T) {
 	})
 }
 
-func TestNoRetryReachesALaterGroup(t *testing.T) {
+func TestNoRetryReachesARecreatedGroup(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		held := r.follower.Group("acme")
@@ -293,7 +293,7 @@ func TestNoRetryReachesALaterGroup(t *testing.T) {
 	})
 }
 
-func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
+func TestNewCallFindsARecreatedGroupDespiteAStaleCopy(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.outsider, 1)

@@ -79,7 +79,7 @@ func (r *rig) advice(name string) string {
 	return ""
 }
 
-func TestLongARestoreStaysFinishedWhenTheDirectoryGoesBack(t *testing.T) {
+func TestLongRestoreStaysFinishedAfterADirectoryRollback(t *testing.T) {
 	onlyLong(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
@@ -115,7 +115,7 @@ func TestLongARestoreStaysFinishedWhenTheDirectoryGoesBack(t *testing.T) {
 }
 
 // A state machine that is wrapped also gets a snapshot when it tries a backup.
-func TestASnapshotOfAStagedGroupDoesNotPassForItsBackup(t *testing.T) {
+func TestSnapshotOfAStagedGroupIsNotMistakenForItsBackup(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)

@@ -20,7 +20,7 @@ func (r *rig) follower() raft.PeerID {
 	return "n1"
 }
 
-func TestANewGroupIsNeverTakenForTheOldOneOfItsName(t *testing.T) {
+func TestRecreatedGroupIsNeverMistakenForItsPredecessor(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
@@ -46,7 +46,7 @@ func TestANewGroupIsNeverTakenForTheOldOneOfItsName(t *testing.T) {
 	})
 }
 
-func TestAProcessThatHasMissedANewGroupDoesNotDenyIt(t *testing.T) {
+func TestStaleProcessDoesNotReportANewGroupAsMissing(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)

@@ -67,7 +67,7 @@ func TestHoldingTheApplicationsVersionHoldsTheDirectorys(t *testing.T) {
 	})
 }
 
-func TestRepairPassesOverAProcessWhoseProgramIsTooOld(t *testing.T) {
+func TestRepairSkipsAProcessWhoseProgramIsTooOld(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, quickDeaths)

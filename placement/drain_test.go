@@ -57,7 +57,7 @@ func TestDrainOfAProcessThatIsDownOutlastsAllOthers(t *testing.T) {
 	})
 }
 
-func TestOnlyAPlanThatSaysSoEndsADrain(t *testing.T) {
+func TestOnlyAnExplicitPlanStepEndsADrain(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
@@ -90,7 +90,7 @@ func TestMoveToADrainedProcessEndsTheDrain(t *testing.T) {
 	})
 }
 
-func TestRetiredProcessTakesNothingEver(t *testing.T) {
+func TestRetiredProcessNeverGetsReplicas(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
@@ -116,7 +116,7 @@ func TestRetiredProcessTakesNothingEver(t *testing.T) {
 	})
 }
 
-func TestDrainSaysWhatHasArrivedSinceItsPlan(t *testing.T) {
+func TestDrainReportsReplicasAddedSinceItsPlan(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		plan := f.must(f.Drain(t.Context(), "a"))
@@ -125,7 +125,7 @@ func TestDrainSaysWhatHasArrivedSinceItsPlan(t *testing.T) {
 	})
 }
 
-func TestDrainsAtOnceDoNotFillEachOther(t *testing.T) {
+func TestConcurrentDrainsDoNotMoveReplicasToEachOther(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.found(1, "b", "c", "d")

@@ -15,7 +15,7 @@ import (
 )
 
 // Nobody tells such a replica that the members of its former group have been upgraded.
-func TestLeftoverReplicaHoldsNoUpgradeBack(t *testing.T) {
+func TestLeftoverReplicaDoesNotBlockAnUpgrade(t *testing.T) {
 	slow.Test(t)
 	for name, down := range map[string]bool{"moved while it was down": true, "removed": false} {
 		t.Run(name, func(t *testing.T) {

@@ -130,7 +130,7 @@ func TestTwoOperatorsRunTheSamePlan(t *testing.T) {
 	})
 }
 
-func TestOperatorsWorkAgainstEachOther(t *testing.T) {
+func TestOperatorsRunConflictingPlans(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		var operators sync.WaitGroup

@@ -313,7 +313,7 @@ func TestPlanRespectsMaxGroups(t *testing.T) {
 	})
 }
 
-func TestProcessThatRefusesIsPassedOver(t *testing.T) {
+func TestProcessThatRefusesIsSkipped(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.refuseOn("d")

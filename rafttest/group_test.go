@@ -318,7 +318,7 @@ type working struct{ tally }
 
 func (w *working) work(stop chan struct{}) { <-stop }
 
-func TestGoroutinesThatStayAreNamed(t *testing.T) {
+func TestGoroutinesThatLeakAreReported(t *testing.T) {
 	l := &logged{TB: t}
 	bubble.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})

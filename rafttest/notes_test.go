@@ -113,7 +113,7 @@ const (
 	failedHalfway = `changes .Wing.Rooms[7].Code from "1234" to "0000", and then returns the error "booked out"`
 )
 
-func TestSlipsOfACommandAreNamed(t *testing.T) {
+func TestMistakesOfACommandAreReported(t *testing.T) {
 	for want, f := range map[string]visit{
 		forgottenSet:  forgetsSet,
 		failedHalfway: failsHalfway,
@@ -158,7 +158,7 @@ func TestSlipsOfACommandAreNamed(t *testing.T) {
 	}
 }
 
-func TestSoundCommandsGetNoNote(t *testing.T) {
+func TestCorrectCommandsGetNoNote(t *testing.T) {
 	for name, f := range map[string]visit{
 		"stores its change": func(h *hotel, _ raft.Entry, ann guest, _ *room) (receipt, error) {
 			ann.Wishes[0] = "coffee"
@@ -226,7 +226,7 @@ func TestSoundCommandsGetNoNote(t *testing.T) {
 	}
 }
 
-func TestASlipIsANoteUnlessTheTestIsStrict(t *testing.T) {
+func TestCommandMistakeFailsOnlyAStrictTest(t *testing.T) {
 	slow.Test(t)
 	for want, f := range map[string]visit{forgottenSet: forgetsSet, failedHalfway: failsHalfway} {
 		_, failure := testHotel(t, f, endsAtOnce, rafttest.WithStrictChecks())
@@ -248,7 +248,7 @@ func TestASlipIsANoteUnlessTheTestIsStrict(t *testing.T) {
 	}
 }
 
-func TestSimulateReportsSlips(t *testing.T) {
+func TestSimulateReportsCommandMistakes(t *testing.T) {
 	slow.Test(t)
 	for want, f := range map[string]visit{forgottenSet: forgetsSet, failedHalfway: failsHalfway} {
 		machine, commands := newHotel(f)

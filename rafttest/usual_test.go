@@ -59,7 +59,7 @@ func verdictOn(t *testing.T, command func(*club, raft.Entry, string), query func
 func onlyJoins(*club, raft.Entry, string) {}
 func counts(c *club) any                  { return c.Count }
 
-func TestAnExpiryByTheClockIsFound(t *testing.T) {
+func TestDependenceOnTheWallClockIsFound(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, after := range []time.Duration{day, 30 * day, 3650 * day} {
 		verdict := verdictOn(t, func(c *club, e raft.Entry, _ string) {
@@ -77,7 +77,7 @@ func TestAnExpiryByTheClockIsFound(t *testing.T) {
 	}, func(c *club) any { return time.Since(c.Since) }))
 }
 
-func TestTheZoneOfTheMachineIsFound(t *testing.T) {
+func TestDependenceOnTheLocalTimeZoneIsFound(t *testing.T) {
 	local := time.Local
 	verdict := verdictOn(t, func(c *club, e raft.Entry, _ string) {
 		c.Count = time.Unix(e.Time.Unix(), 0).Hour()
@@ -96,7 +96,7 @@ func TestAQueryThatWritesIsFound(t *testing.T) {
 		}))
 }
 
-func TestWhatOnlyQueriesSeeIsFound(t *testing.T) {
+func TestLostStateThatOnlyQueriesReadIsFound(t *testing.T) {
 	indexes := func(c *club, _ raft.Entry, name string) { c.ByName[name] = len(c.Names) }
 	finds := func(c *club) any { return c.ByName["bob"] }
 	verdict := verdictOn(t, indexes, finds)
@@ -124,7 +124,7 @@ func TestSharedMemoryIsNamedOnceItDoesHarm(t *testing.T) {
 	}, counts), "two values of club.Rights[] share memory")
 }
 
-func TestSoundQueriesPass(t *testing.T) {
+func TestCorrectQueriesPass(t *testing.T) {
 	grants := func(c *club, _ raft.Entry, name string) { c.Rights[name] = nil }
 	for _, query := range []func(*club) any{
 		func(c *club) any { return slices.Collect(maps.Keys(c.Rights)) },
@@ -139,7 +139,7 @@ func TestSoundQueriesPass(t *testing.T) {
 	}
 }
 
-func TestDecadesDontPassWhileSomethingElseRuns(t *testing.T) {
+func TestClockDoesNotJumpWhileOtherGoroutinesRun(t *testing.T) {
 	for _, background := range []func(t *testing.T){
 		func(t *testing.T) { rafttest.New(t, 1, newTally) },
 		func(t *testing.T) {

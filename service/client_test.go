@@ -149,7 +149,7 @@ func TestARouteThatIgnoresKeysAppliesNoRetry(t *testing.T) {
 	require.Error(t, mistake)
 }
 
-func TestARefusalByAStartingMemberIsNoAttempt(t *testing.T) {
+func TestRefusalByAStartingMemberDoesNotCountAsAnAttempt(t *testing.T) {
 	var retries []string
 	starting := (&Server{}).handler()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -87,7 +87,7 @@ func TestAClusterWithSeedsWaitsForTheBootstrap(t *testing.T) {
 }
 
 // Each of these is refused before a port is opened.
-func TestWhatAClusterRefuses(t *testing.T) {
+func TestClusterRefusesUnsupportedSettings(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"without TLS":   func(c *Config) { c.Autopilot.Seeds = []string{"a.invalid:1"} },
 		"needs --id":    func(c *Config) { c.Autopilot.Seeds = []string{c.Addr} },

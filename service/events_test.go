@@ -74,7 +74,7 @@ func TestEvents(t *testing.T) {
 	})
 }
 
-func TestAnEventThatIsNoJSONBlocksNoOther(t *testing.T) {
+func TestUnencodableEventDoesNotBlockLaterEvents(t *testing.T) {
 	type Sensor struct{ Readings typed.Log[float64] }
 	app := typed.New[Sensor]()
 	read := typed.Command(app, "read", func(s *Sensor, e raft.Entry, f float64) (struct{}, error) {

@@ -50,7 +50,7 @@ func TestMembersCompressOnlyWithTheFlag(t *testing.T) {
 	}
 }
 
-func TestFlagsBeatVariablesWhichBeatDefaults(t *testing.T) {
+func TestFlagsOverrideVariablesWhichOverrideDefaults(t *testing.T) {
 	t.Setenv("JOB_QUEUE_ID", "variable")
 	t.Setenv("JOB_QUEUE_DEAD_AFTER", "0")
 	t.Setenv("JOB_QUEUE_SEEDS", "a:1,b:1")
@@ -94,7 +94,7 @@ func TestBadValues(t *testing.T) {
 	require.ErrorContains(t, new(Config).complete(), "Name is required")
 }
 
-func TestSeedsAsTyped(t *testing.T) {
+func TestSeedInputForms(t *testing.T) {
 	seeds := func(list string) []string { return parse(t, "--seeds", list).Autopilot.Seeds }
 	for _, list := range []string{
 		"a:1,b:2", "a:1, b:2", "a:1,b:2,", "a:1\nb:2\n", "\ufeffa:1,\r\n\r\nb:2 ,\r\n", " a:1 b:2",
@@ -123,8 +123,8 @@ func TestHoldVersionOnlyLowers(t *testing.T) {
 	}
 }
 
-// TestGuards opens no port: it asks what Run would say before it does.
-func TestGuards(t *testing.T) {
+// TestUnsafeSettingsAreRefused opens no port: it asks what Run would say before it does.
+func TestUnsafeSettingsAreRefused(t *testing.T) {
 	const (
 		plainRaft, plainHTTP, password = "--plain-raft", "--plain-http", "JOB_QUEUE_PASSWORD"
 		member                         = "--id=a --dir=d --seeds=a.example:1 --addr=a.example:1 "
@@ -168,7 +168,7 @@ func TestGuards(t *testing.T) {
 	}
 }
 
-func TestTheGuardsGoByTheAddressOfAGivenTransport(t *testing.T) {
+func TestSafetyChecksUseTheAddressOfAGivenTransport(t *testing.T) {
 	c := parse(t)
 	c.Node.Transport = transport.NewNetwork(1).Transport("a.example:1")
 	err := c.complete()
@@ -176,8 +176,8 @@ func TestTheGuardsGoByTheAddressOfAGivenTransport(t *testing.T) {
 	require.ErrorContains(t, err, "no seeds")
 }
 
-// TestThePartsHaveTheGuards: only an address that is never dialed is beyond loopback.
-func TestThePartsHaveTheGuards(t *testing.T) {
+// TestIndividualPartsRefuseUnsafeSettings: only an address that is never dialed is beyond loopback.
+func TestIndividualPartsRefuseUnsafeSettings(t *testing.T) {
 	c := parse(t, "--addr=a.example:1", "--listen=127.0.0.1:0", "--http=127.0.0.1:0")
 	_, err := c.ListenRaft()
 	require.ErrorContains(t, err, "--plain-raft")

@@ -64,7 +64,7 @@ func (d *direct) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (no
 	return node.Result{Value: d.machine.Apply(e)}, nil
 }
 
-func TestAFullTableOfKeysSaysWhenToRetry(t *testing.T) {
+func TestFullKeyTableSaysWhenToRetry(t *testing.T) {
 	app := typed.New[int](typed.KeyLimits(time.Hour, 2, 0))
 	same := typed.Command(app, "same", func(*int, raft.Entry, int) (int, error) { return 0, nil })
 	to, w := &direct{machine: app.NewMachine()}, httptest.NewRecorder()

@@ -185,7 +185,7 @@ func TestABodyThatIsAnnouncedAsTooLongIsNotReadAndSendsNoCommand(t *testing.T) {
 	require.Equal(t, "1", ask("POST", url+"/deposit/1").body)
 }
 
-func TestAHandlerMayTakeItsConnection(t *testing.T) {
+func TestHandlerMayHijackItsConnection(t *testing.T) {
 	t.Parallel()
 	s, url := listen(t, Config{RequestTimeout: time.Minute})
 	serve(t.Context(), s, newBackend(nil), func(w http.ResponseWriter, _ *http.Request) {

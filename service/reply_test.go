@@ -65,7 +65,7 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 	}
 }
 
-func TestAResultThatIsNoJSONIsNoSuccess(t *testing.T) {
+func TestUnencodableResultIsAnError(t *testing.T) {
 	for _, result := range []any{math.NaN(), json.RawMessage("{]")} {
 		w := httptest.NewRecorder()
 		Reply(w, result, nil)
@@ -74,6 +74,6 @@ func TestAResultThatIsNoJSONIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestAnErrorHasTheStatusOfOne(t *testing.T) {
+func TestErrorAlwaysHasAnErrorStatus(t *testing.T) {
 	require.Panics(t, func() { _ = Error(200, "fine") })
 }

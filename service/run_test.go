@@ -143,7 +143,7 @@ func TestAFailedMemberEndsRunAndFreesEverything(t *testing.T) {
 	}
 }
 
-func TestTheLabelIsWhereOthersReachTheServer(t *testing.T) {
+func TestAdminURLLabelHasTheReachableAddress(t *testing.T) {
 	label := func(args ...string) string {
 		c := parse(t, args...)
 		c.Node.ID = "n1"

@@ -15,7 +15,7 @@ import (
 
 var savedForms = []string{"%", "%\r", "%\n", " % ", `"%"`, "'%'\r", "\ufeff%", "“%”", "%\u00a0"}
 
-func TestVariablesAsTheyAreSaved(t *testing.T) {
+func TestEnvironmentVariableInputForms(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new volume")
 	for _, form := range savedForms {
 		for name, value := range map[string]string{
@@ -34,7 +34,7 @@ func TestVariablesAsTheyAreSaved(t *testing.T) {
 }
 
 // An earlier release has put its data there.
-func TestADirectoryThatExistsIsTakenAsItIsWritten(t *testing.T) {
+func TestPathOfAnExistingDirectoryIsTakenLiterally(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("there are no such names")
 	}
@@ -45,7 +45,7 @@ func TestADirectoryThatExistsIsTakenAsItIsWritten(t *testing.T) {
 	}
 }
 
-func TestLabelsAsTyped(t *testing.T) {
+func TestLabelInputForms(t *testing.T) {
 	two := map[string]string{"zone": "a", "rack": "7"}
 	for text, want := range map[string]map[string]string{
 		"zone=a,rack=7": two, "zone = a; rack = 7;": two, "zone=a\r\nrack='7'": two,
@@ -65,7 +65,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-func TestMistakesAreRefusedByName(t *testing.T) {
+func TestInvalidSettingsAreNamedInTheError(t *testing.T) {
 	const member = "--id=a --dir=d "
 	for args, want := range map[string]string{
 		"--plain-raft false":                       "write --FLAG=false",
@@ -115,7 +115,7 @@ func TestAProgramMayHaveArgumentsOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAPasswordAsItIsSaved(t *testing.T) {
+func TestPasswordInputForms(t *testing.T) {
 	t.Parallel()
 	for _, form := range savedForms {
 		s, url := listen(t, Config{Password: strings.Replace(form, "%", "s3cret", 1)})

@@ -55,7 +55,7 @@ func TestAlarmRingsOnTime(t *testing.T) {
 	})
 }
 
-func TestAlarmNeedsNoSettingAgain(t *testing.T) {
+func TestAlarmDoesNotNeedRearming(t *testing.T) {
 	for name, disturb := range map[string]func(g *rafttest.Group, backup *bytes.Buffer){
 		"a crash":    func(g *rafttest.Group, _ *bytes.Buffer) { g.Crash(g.Leader()) },
 		"power loss": func(g *rafttest.Group, _ *bytes.Buffer) { g.PowerLoss(); g.Restart() },

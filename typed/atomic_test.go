@@ -262,7 +262,7 @@ func TestTrialDoesNotMakeNoForwardWait(t *testing.T) {
 	})
 }
 
-func TestAlarmThatWouldPanicShowsInTheVerdict(t *testing.T) {
+func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall(typed.Atomic())
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
@@ -341,7 +341,7 @@ func TestOptingInToAtomicInARollingUpgrade(t *testing.T) {
 	})
 }
 
-func TestSmallFieldThatGrowsShowsInTheVerdict(t *testing.T) {
+func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 	type list struct {
 		Numbers []int64 `codec:",small"`
 	}

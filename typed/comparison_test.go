@@ -52,7 +52,7 @@ func newJobList(opts ...typed.Option) (*typed.App[jobList], *typed.CommandOf[str
 }
 
 // The member that is wrong leads, and is still the one that is named.
-func TestAQueryThatSortsIsNoticed(t *testing.T) {
+func TestQueryThatMutatesTheStateIsDetected(t *testing.T) {
 	app, push := newJobList()
 	sorted := typed.Query(app, "sorted", func(s *jobList, _ none) ([]string, error) {
 		slices.Sort(s.Jobs)

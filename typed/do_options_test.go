@@ -99,7 +99,7 @@ func (q *Queue) enqueueUrgent(e raft.Entry, j urgentJob) (Job, error) {
 	return q.Enqueue(e, j.Payload)
 }
 
-func TestACommandInheritsKeys(t *testing.T) {
+func TestCommandInheritsTheKeysOfTheCommandItReplaces(t *testing.T) {
 	ctx, q, plain := t.Context(), newQueue(), newQueue()
 	payload := func(j urgentJob) string { return j.Payload[:len(j.Payload)-j.Priority] }
 	second := typed.Command(q.App, "second", (*Queue).enqueueUrgent,
@@ -129,7 +129,7 @@ func TestACommandInheritsKeys(t *testing.T) {
 	require.Equal(t, snapshotOf(without.machines[0]), snapshotOf(d.machines[0]))
 }
 
-func TestAPredecessorThatDoesNotFitIsRefused(t *testing.T) {
+func TestIncompatibleReplacedCommandIsRefused(t *testing.T) {
 	q, same := newQueue(), func(s string) string { return s }
 	require.PanicsWithValue(t, `typed.Command "a": the function of Replaces takes a string, and the `+
 		`command a typed_test.urgentJob`, func() {

@@ -95,7 +95,7 @@ func TestSnapshotWhoseEventsDoNotFitIsRefused(t *testing.T) {
 	}
 }
 
-func TestCanaryKeepsEventsOfAnotherTypeToItself(t *testing.T) {
+func TestCanaryDoesNotSpreadEventsOfAnotherType(t *testing.T) {
 	for want, canary := range map[string]program{
 		`there is no field "Cents"`:     newPayer(func(n int) inBoth { return inBoth{n, 100 * n} }),
 		"removed a field of the events": newPayer(func(int) none { return none{} }),

@@ -198,7 +198,7 @@ func TestDeliveryThatIsBehindWarnsAndLosesNothing(t *testing.T) {
 	})
 }
 
-func TestDeliveryThatWasRemovedHoldsNothingBackForLong(t *testing.T) {
+func TestRemovedDeliveryStopsRetainingEvents(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a, r := newLeases(), &receiver{refuse: func(int) bool { return true }}
 		a.changes.Deliver("hook", r.send)
@@ -275,7 +275,7 @@ func actUnderChaos(t *testing.T, seed uint64) {
 	}
 }
 
-func TestFeedRefusesWhatWouldNotWork(t *testing.T) {
+func TestFeedRefusesInvalidRegistrations(t *testing.T) {
 	type State struct {
 		Good typed.Log[string]
 		Bad  typed.Log[struct{ hidden int }]

@@ -97,7 +97,7 @@ func TestACanaryWithAnotherCodecStopsNobody(t *testing.T) {
 	})
 }
 
-func TestWhatACodecLosesOfAQueryOrAResultIsAnError(t *testing.T) {
+func TestLossyEncodingOfAQueryOrResultIsAnError(t *testing.T) {
 	app := typed.New[none](typed.Codec(json.Marshal, json.Unmarshal))
 	link := func(_ *none, to url.URL) (url.URL, error) {
 		if to.Host == "private" {

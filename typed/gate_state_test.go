@@ -32,7 +32,7 @@ type program interface{ NewMachine() fsm.StateMachine }
 func count1(s *till1, n int64)       { s.Sum, s.Count = s.Sum+n, s.Count+1 }
 func countWith(s *tillWith, n int64) { s.Sum, s.Count, s.Last = s.Sum+n, s.Count+1, n }
 
-func TestACanaryKeepsAStateOfOtherTypesToItself(t *testing.T) {
+func TestCanaryDoesNotSpreadAnIncompatibleState(t *testing.T) {
 	type (
 		without  struct{ Sum int64 }
 		renamed  struct{ Total, Count int64 }

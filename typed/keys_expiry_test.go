@@ -45,7 +45,7 @@ func TestAKeyLastsUntilItsExpiryAndThenItsCommandIsRefused(t *testing.T) {
 	}
 }
 
-func TestExpiringKeysTakeNothingFromOtherKeys(t *testing.T) {
+func TestExpiringKeysDoNotUseTheCapacityOfOtherKeys(t *testing.T) {
 	ctx, q := t.Context(), newQueue(typed.KeyLimits(time.Hour, 100, 5000))
 	d := newDirect(t, q.NewMachine())
 	first := must(q.enqueue.Do(ctx, d, "one", typed.Key("ordinary")))

@@ -40,7 +40,7 @@ func (p *plainTable) apply(r keyRecord, l limits, reply string) (kind byte, stor
 	return replyResult, reply
 }
 
-func TestTheTableOfKeysDoesWhatTheFormatSays(t *testing.T) {
+func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
 	kinds, lagged := map[byte]bool{}, false
 	for seed := range uint64(5) {
 		random, now := rand.New(rand.NewPCG(seed, 1)), int64(1e6)

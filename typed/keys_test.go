@@ -59,7 +59,7 @@ func TestAKeyBelongsToOneCommand(t *testing.T) {
 	require.ErrorIs(t, err, errEmpty)
 }
 
-func TestAnEmptyKeyIsNone(t *testing.T) {
+func TestEmptyKeyCountsAsNoKey(t *testing.T) {
 	q := newQueue()
 	require.Equal(t, q.enqueue.Encode("one"), q.enqueue.Encode("one", typed.Key("")))
 }
@@ -129,7 +129,7 @@ func TestReleasesWithOtherLimitsAgree(t *testing.T) {
 	require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[2]))
 }
 
-func TestTheWordingOfAnErrorDecidesNothing(t *testing.T) {
+func TestErrorTextDoesNotAffectTheState(t *testing.T) {
 	release := func(text string) (*typed.App[int], *typed.CommandOf[none, none]) {
 		app := typed.New[int](typed.KeyLimits(0, 0, 50))
 		return app, typed.Command(app, "count", func(n *int, _ raft.Entry, _ none) (none, error) {

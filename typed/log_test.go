@@ -18,7 +18,7 @@ import (
 )
 
 // The log is compared with a list of all events, under appends, receipts and waiting readers.
-func TestLogAndItsReadersAgreeWithAList(t *testing.T) {
+func TestLogAndItsReadersMatchAListModel(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))

@@ -222,7 +222,7 @@ func TestOnlyCommandsChangeAMap(t *testing.T) {
 
 // What has gone wrong with the trees and in-memory databases of other systems: a value is changed
 // in place, a loop deletes what it visits, nodes are merged, and a snapshot is released early.
-func TestNothingThatACommandDoesToAMapReachesASnapshot(t *testing.T) {
+func TestMapChangesDoNotAffectAnEarlierSnapshot(t *testing.T) {
 	type (
 		value struct {
 			List  []int
@@ -375,7 +375,7 @@ func (w *warnings) take() string {
 	return string(w.text.Next(w.text.Len()))
 }
 
-func TestALongPauseIsLoggedWithItsMethodAndTheCure(t *testing.T) {
+func TestSnapshotPauseIsLoggedWithItsMethodAndRemedy(t *testing.T) {
 	app := typed.New[slowPin]()
 	slow := typed.Command(app, "slow", func(s *slowPin, _ raft.Entry, d time.Duration) (none, error) {
 		s.Pause = d

@@ -179,7 +179,7 @@ func mistakeOf[S any](t *testing.T, f func(*S, raft.Entry, string) (string, erro
 }
 
 // No type tells what a command does with its values.
-func TestRafttestFindsWhatRegistrationCant(t *testing.T) {
+func TestRafttestFindsMistakesThatRegistrationCannot(t *testing.T) {
 	type state struct {
 		Due    time.Time
 		Counts map[string]*int

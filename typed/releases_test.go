@@ -69,7 +69,7 @@ func TestAddedFieldsChangeNothingUntilTheyAreUsed(t *testing.T) {
 	require.Equal(t, digestOf(before), digestOf(restored(s.app2.NewMachine(), before)))
 }
 
-func TestAnEarlierReleaseStopsAtWhatItDoesNotKnow(t *testing.T) {
+func TestEarlierReleaseStopsAtUnknownData(t *testing.T) {
 	s := newShops()
 	later := s.order2.Encode(order2{})
 	later[2]++
@@ -100,7 +100,7 @@ func TestAnEarlierReleaseReadsLaterResults(t *testing.T) {
 	require.Equal(t, order1{"tea", 1}, must(s.order1.Result(value)))
 }
 
-func TestARenamedFieldOfAResultIsNoZero(t *testing.T) {
+func TestRenamedResultFieldIsNotDecodedAsZero(t *testing.T) {
 	type (
 		receipt struct{ ID, Discount int }
 		added   struct{ ID, Discount, Points int }

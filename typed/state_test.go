@@ -154,7 +154,7 @@ func TestABackupForWhichRebuildPanicsIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "the function of typed.Rebuild panics")
 }
 
-func TestWhatACodecLosesIsNamed(t *testing.T) {
+func TestDataThatACodecLosesIsReported(t *testing.T) {
 	type site struct{ Home url.URL }
 	app := typed.New[site](typed.Codec(json.Marshal, json.Unmarshal))
 	move := typed.Command(app, "move", func(s *site, _ raft.Entry, to url.URL) (none, error) {

@@ -17,7 +17,7 @@ func TestWrongFileAsAuthority(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, args...), "kv.backup has more than 16 MiB")
 }
 
-func TestClusterThatNoURICanHold(t *testing.T) {
+func TestClusterIDThatIsInvalidInAURIIsRefused(t *testing.T) {
 	root := certstest.Authority(t, nil, year)
 	of := func(cluster string) []string {
 		return append(certMember(t, t.TempDir(), root.PEM+root.KeyPEM, "a"), "--cluster", cluster)

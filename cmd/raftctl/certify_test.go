@@ -50,7 +50,7 @@ func TestCertificatesKeepTheirIntermediates(t *testing.T) {
 	require.Equal(t, root.Certificate, certificate(t, filepath.Join(dir, "ca.crt")))
 }
 
-func TestCertificateEndsWithItsAuthority(t *testing.T) {
+func TestCertificateExpiresWithItsAuthority(t *testing.T) {
 	dir, root := t.TempDir(), certstest.Authority(t, nil, certstest.Day)
 	issuer := certstest.Authority(t, root, year)
 	fileWith(t, dir, "ca.crt", root.PEM)
@@ -83,7 +83,7 @@ func TestUnusableAuthorityWritesNothing(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, "tls.key"))
 }
 
-func TestCertificateHostsAsTyped(t *testing.T) {
+func TestCertificateHostInputForms(t *testing.T) {
 	dir, root := t.TempDir(), certstest.Authority(t, nil, year)
 	authority := root.PEM + root.KeyPEM
 	for _, host := range []string{"http://a", "$HOST", "a b", "a:70000", "10.0.0.256", "a/", ","} {

@@ -58,7 +58,7 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 	require.Eventually(t, passes, time.Minute, 10*time.Millisecond)
 }
 
-func TestCheckNeedsNewsOfMembersThatWereNotAsked(t *testing.T) {
+func TestCheckNeedsProgressOfMembersThatWereNotAsked(t *testing.T) {
 	slow.Test(t)
 	check := func(code int, heard func() time.Duration) string {
 		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -116,7 +116,7 @@ func (s *site) cutUploads(spared int32) {
 	}))
 }
 
-func TestBrokenGroupsHoldUpNoBackupAndAreRestored(t *testing.T) {
+func TestBrokenGroupsDoNotBlockABackupAndAreRestored(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
@@ -332,7 +332,7 @@ func (s *site) holdRequests(path string) {
 	}))
 }
 
-func TestGroupsThatFailOrHangHoldUpNoOthersBackupOrRestore(t *testing.T) {
+func TestFailingOrHangingGroupsDoNotBlockBackupOrRestoreOfOthers(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")

@@ -43,7 +43,7 @@ func flip(t *testing.T, pattern, text string) {
 	require.NoError(t, os.WriteFile(names[0], b, 0o600))
 }
 
-func TestLookAtADirectory(t *testing.T) {
+func TestInspectADataDirectory(t *testing.T) {
 	slow.Test(t)
 	g := newGroup(t, "n1")
 	dir := g.dir("n1")
@@ -157,7 +157,7 @@ func TestIncompleteLastWrite(t *testing.T) {
 }
 
 // A member starts in spite of damage to what its snapshot covers, and it can be recovered.
-func TestCoveredDamage(t *testing.T) {
+func TestDamageCoveredByASnapshot(t *testing.T) {
 	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "first")

@@ -20,7 +20,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestBackupPassesOverDeletedGroups(t *testing.T) {
+func TestBackupSkipsDeletedGroups(t *testing.T) {
 	slow.Test(t)
 	c := hosttest.New(t, "n1", "n2", "n3")
 	c.Found("before", "n1", "n2", "n3")

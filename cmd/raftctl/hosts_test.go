@@ -97,7 +97,7 @@ func TestLongHostsOnline(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
 }
 
-func TestLongBackupOfHostsAndTheWayBack(t *testing.T) {
+func TestLongBackupAndRestoreOfHosts(t *testing.T) {
 	long(t)
 	t.Chdir(t.TempDir())
 	old := threeHosts(t, "old")
@@ -260,7 +260,7 @@ func TestRecoverHosts(t *testing.T) {
 	})
 }
 
-func TestRecoverRefusesDirectoriesOfTwoFoundings(t *testing.T) {
+func TestRecoverRefusesDirectoriesOfTwoBootstraps(t *testing.T) {
 	t.Setenv(addrVariable, "")
 	bubble.Test(t, func(t *testing.T) {
 		found := func(only raft.GroupID, on raft.PeerID) string {

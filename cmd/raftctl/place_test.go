@@ -127,7 +127,7 @@ g1: delete what b has of the deleted group`)
 	require.Contains(t, ctl(t, 0, "delete-group g1"+do), "There is nothing to do.")
 }
 
-func TestResultNamesTheTargetsThatWereTaken(t *testing.T) {
+func TestResultNamesTheTargetsThatWereUsed(t *testing.T) {
 	steps := func(to raft.PeerID) []placement.Step {
 		return []placement.Step{{Kind: "move", Group: "g", From: "a", To: to},
 			{Kind: "transfer", Group: "g", From: "a", To: to}}

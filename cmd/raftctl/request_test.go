@@ -193,7 +193,7 @@ func TestPasswordsAreSentAndNotShown(t *testing.T) {
 	}
 }
 
-func TestHeaderAsTyped(t *testing.T) {
+func TestHeaderInputForms(t *testing.T) {
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "Basic abcd" {
 			fmt.Fprint(w, leaderStatus)

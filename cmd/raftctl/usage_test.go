@@ -33,7 +33,7 @@ func TestEmptyVariablesAreRefused(t *testing.T) {
 	require.Contains(t, ctl(t, exitUsage, "transfer", "--timeout=-1s"), "positive")
 }
 
-func TestChangesAsTyped(t *testing.T) {
+func TestMembershipChangeInputForms(t *testing.T) {
 	slow.Test(t)
 	g := newGroup(t, "n1")
 	t.Setenv(addrVariable, g.urls["n1"])
@@ -48,7 +48,7 @@ func TestChangesAsTyped(t *testing.T) {
 	require.Contains(t, ctl(t, 0, "remove", "n4", "--yes"), "nothing to remove. n4 was not a member")
 }
 
-func TestTextOfMembersStaysText(t *testing.T) {
+func TestControlCharactersFromMembersAreNotPrinted(t *testing.T) {
 	const odd = `a:1\r\u001b[2J\u009b\u202e`
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -15,7 +15,7 @@ type digestedText struct{ *text }
 
 func (d digestedText) Digest() (fsm.Saver, error) { return d.Snapshot() }
 
-func TestVerifyNamesTheOddMember(t *testing.T) {
+func TestVerifyNamesTheDivergedMember(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	g := newGroupWith(t, func(o *node.Options) {

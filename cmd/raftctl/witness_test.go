@@ -85,7 +85,7 @@ func TestMembersSaysThatAWitnessHasNoState(t *testing.T) {
 	}, 10*time.Second, 10*time.Millisecond, "%s", &out)
 }
 
-func TestDirectoryOfAWitnessIsNoSource(t *testing.T) {
+func TestDirectoryOfAWitnessIsRefusedAsASourceOfState(t *testing.T) {
 	slow.Test(t)
 	g := newWitnessGroup(t, "n1", "n2", "n3", "n4")
 	g.state("n2")

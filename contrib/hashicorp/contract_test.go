@@ -180,7 +180,7 @@ func TestShutdownEndsTheWaitForTheLogStore(t *testing.T) {
 	})
 }
 
-func TestEntryOfADeposedLeaderIsNotTakenForTheCommittedOne(t *testing.T) {
+func TestEntryOfADeposedLeaderIsNotMistakenForTheCommittedOne(t *testing.T) {
 	var s storedEntries
 	s.reset(1, 3, []logmanager.Run{{First: 2, Term: 1}})
 	committed := jraft.LogID{Term: 2, Index: 3}
@@ -468,7 +468,7 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 	}
 }
 
-func TestTimeoutFollowsPauses(t *testing.T) {
+func TestElectionTimeoutAdaptsToSchedulingPauses(t *testing.T) {
 	var seen pauses
 	const timeout = 80 * time.Millisecond
 	now := time.Now()
@@ -502,7 +502,7 @@ func TestLeaderOfAStarvedProcessOutlastsASilence(t *testing.T) {
 	})
 }
 
-func TestPausesLeaveWhatTheProgramHasTuned(t *testing.T) {
+func TestPausesDoNotOverrideTunedTimeouts(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		a := g.found(1)
 		want := a.node().Tuning()

@@ -150,7 +150,7 @@ func TestMoveOneAtATimeThroughTheTunnel(t *testing.T) {
 	})
 }
 
-func TestGoBackDuringAJointChange(t *testing.T) {
+func TestSwitchBackToHashicorpDuringAJointChange(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		g.found(3)
 		g.stop()

@@ -43,7 +43,7 @@ func (s watchedStores) DeleteRange(lo, hi uint64) error {
 	return s.stores.DeleteRange(lo, hi)
 }
 
-func TestVoteIsSafeAfterEachKey(t *testing.T) {
+func TestVoteSurvivesACrashAfterEachKeyWrite(t *testing.T) {
 	s := NewInmemStore()
 	require.NoError(t, s.SetUint64([]byte("CurrentTerm"), 4))
 	require.NoError(t, s.SetUint64([]byte("LastVoteTerm"), 4))

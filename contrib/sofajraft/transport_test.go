@@ -52,7 +52,7 @@ func listen(t *testing.T) (*Transport, inbox) {
 	return tr, in
 }
 
-func TestMessagesThereAndBack(t *testing.T) {
+func TestMessagesRoundTrip(t *testing.T) {
 	a, fromB := listen(t)
 	b, fromA := listen(t)
 	send := func(from, to *Transport, body raft.Body) {
@@ -135,9 +135,9 @@ func TestMisaddressedCallsAreRefused(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestSnapshotFilesThereAndBack offers a snapshot as to a follower in Java, and fetches it as from
+// TestSnapshotFilesRoundTrip offers a snapshot as to a follower in Java, and fetches it as from
 // a leader in Java.
-func TestSnapshotFilesThereAndBack(t *testing.T) {
+func TestSnapshotFilesRoundTrip(t *testing.T) {
 	a, _ := listen(t)
 	b, _ := listen(t)
 	files := map[string][]byte{
@@ -195,7 +195,7 @@ func TestSnapshotFilesThereAndBack(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func TestListenRefusesWhatJavaCannotName(t *testing.T) {
+func TestListenRefusesAddressesThatJavaCannotParse(t *testing.T) {
 	_, err := Listen("[::1]:8081", Options{Dir: t.TempDir()})
 	require.ErrorContains(t, err, "IPv6")
 	_, err = Listen("127.0.0.1:8081", Options{})

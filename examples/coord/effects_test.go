@@ -58,7 +58,7 @@ func (w *pipedResponse) Write(p []byte) (int, error) {
 	return w.pipe.Write(p)
 }
 
-func TestARedirectIsNoDelivery(t *testing.T) {
+func TestRedirectDoesNotCountAsDelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		var receiver hook

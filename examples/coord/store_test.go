@@ -53,7 +53,7 @@ func TestMembersAgreeThroughFaults(t *testing.T) {
 	}))
 }
 
-func TestALeaseTakesOnlyItsOwnKeysAlong(t *testing.T) {
+func TestEndOfALeaseDeletesOnlyItsOwnKeys(t *testing.T) {
 	var s Store
 	at := func(index raft.Index, seconds int64) raft.Entry {
 		return raft.Entry{Index: index, Time: time.Unix(seconds, 0).UTC()}

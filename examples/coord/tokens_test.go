@@ -79,7 +79,7 @@ func TestFencingTokensNeverGoBack(t *testing.T) {
 	}
 }
 
-func TestOnlyAGroupThatHasCountedGoesOnCounting(t *testing.T) {
+func TestOnlyAGroupWithCountedRevisionsKeepsCountingThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, app.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			if o.ID == "n3" {

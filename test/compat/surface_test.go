@@ -44,7 +44,7 @@ func (s surface) lost(old surface) (found []string) {
 	return found
 }
 
-func TestAdditionsAreFreeAndRemovalsAreFound(t *testing.T) {
+func TestSurfaceCheckAllowsAdditionsAndFindsRemovals(t *testing.T) {
 	old := surface{"command a: --x --y", "json p: id term", "route p GET /:"}
 	require.Empty(t,
 		surface{"command a: --x --y --z", "json p: id", "json p: id term", "route p GET /:"}.lost(old))

@@ -54,7 +54,7 @@ func TestDeadOnlyAfterWatchingForDeadAfter(t *testing.T) {
 	require.Empty(t, after(&Watch{}, 9, "ox oo o").Dead, "a fresh leader starts over")
 }
 
-func TestOnlyASteadyReturnStartsTheAbsenceOver(t *testing.T) {
+func TestOnlyAStableReturnResetsTheDowntime(t *testing.T) {
 	w := &Watch{}
 	after(w, 9, "ox oo o")
 	after(w, 3, "oo oo o")
@@ -70,7 +70,7 @@ func TestAVoterIsOverdueAfterAnUnbrokenOutage(t *testing.T) {
 	require.Equal(t, map[balance.Voter]bool{a: true}, o.See(110, 10, []balance.Voter{a, b}))
 }
 
-func TestWaitsWhileMuchIsSilent(t *testing.T) {
+func TestRepairWaitsWhileManyProcessesAreSilent(t *testing.T) {
 	for picture, why := range map[string]string{
 		"x o o":             "",
 		"oo oo x":           "",
@@ -97,7 +97,7 @@ func TestSlowestOfAZoneThatReturnsIsNotDead(t *testing.T) {
 	require.Len(t, after(w, 1, "ooo ooo oox").Dead, 1)
 }
 
-func TestEvensOutOnlyWhenAllAreSteady(t *testing.T) {
+func TestRebalancesOnlyWhenAllProcessesAreStable(t *testing.T) {
 	w := &Watch{}
 	require.False(t, after(w, 2, "o o o").Even)
 	require.True(t, after(w, 0, "o o o").Even)

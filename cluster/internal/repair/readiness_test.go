@@ -95,7 +95,7 @@ func (f *fleet) ready(r *Readiness, now time.Duration) bool {
 	return err == nil
 }
 
-func TestReadinessTellsTheTruth(t *testing.T) {
+func TestReadinessReflectsTheStateOfReplicas(t *testing.T) {
 	for seed := range uint64(2000) {
 		f := newFleet(rand.New(rand.NewPCG(seed, 0)))
 		for _, id := range slices.DeleteFunc(slices.Clone(f.ids),
@@ -121,7 +121,7 @@ func threeOfFour() *fleet {
 		state:  map[raft.GroupID][]Condition{"g": {Working, Working, Working}}}
 }
 
-func TestAReadyProcessAsksNobodyAndBearsANewGroup(t *testing.T) {
+func TestReadyProcessSendsNoProbesAndStaysReadyWithANewGroup(t *testing.T) {
 	f, r := threeOfFour(), &Readiness{ID: "n3", Voters: 3, Patience: 5}
 	require.True(t, f.ready(r, 0))
 	own, _ := f.seenBy("n3")

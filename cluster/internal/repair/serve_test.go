@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestAProcessThatWasGivenUpMovesNoReplicas(t *testing.T) {
+func TestProcessExcludedByARecoveryMovesNoReplicas(t *testing.T) {
 	directory := raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}, Learners: []raft.Peer{{ID: "n2"}}}
 	require.NoError(t, checkNotExcluded(directory, "n3"), "this member may have missed that it has joined")
 

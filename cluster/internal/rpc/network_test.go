@@ -65,7 +65,7 @@ func TestOverSockets(t *testing.T) {
 	})
 }
 
-func TestWaitingRequestsLeaveTheTransportToTheMembers(t *testing.T) {
+func TestWaitingRequestsDoNotBlockRaftTraffic(t *testing.T) {
 	slow.Test(t)
 	onSockets(t, func(t *testing.T, ca *tls.Certificate, start starter) {
 		a, b := start("A", ca, "raft://c/A"), start("B", ca, "raft://c/B")

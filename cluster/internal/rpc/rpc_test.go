@@ -139,7 +139,7 @@ func TestCallTakesOneRoundTrip(t *testing.T) {
 	})
 }
 
-func TestLargeBodiesLetOthersPass(t *testing.T) {
+func TestLargeBodiesDoNotBlockOtherCalls(t *testing.T) {
 	inPair(t, func(t *testing.T, _ *transport.Network, a, b *process) {
 		var large sync.WaitGroup
 		for n := range 3 {

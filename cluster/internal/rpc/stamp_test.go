@@ -90,7 +90,7 @@ func counting(served *atomic.Int32) Service {
 	}}
 }
 
-func TestRepeatedBatchesAreTakenOnce(t *testing.T) {
+func TestRepeatedBatchesAreAcceptedOnce(t *testing.T) {
 	slow.Test(t)
 	inPair(t, func(t *testing.T, net *transport.Network, _, _ *process) {
 		var late sync.WaitGroup
@@ -191,7 +191,7 @@ func (u unstampedReceiver) Serve(ctx context.Context, r *transport.Request) ([]b
 }
 
 // A firewall lets one process connect to the other, but not the reverse.
-func TestPeerThatCannotReplyIsInTrouble(t *testing.T) {
+func TestPeerThatCannotReplyIsReported(t *testing.T) {
 	inPair(t, func(t *testing.T, net *transport.Network, a, _ *process) {
 		var open atomic.Bool
 		c := start(t, &proxy{net.Transport("c:1"), func(send func() ([]byte, error), _ batch) ([]byte,

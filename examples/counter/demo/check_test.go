@@ -21,7 +21,7 @@ func TestCheckAcceptsAGoodRun(t *testing.T) {
 	require.NoError(t, check(goodRun()))
 }
 
-func TestCheckFindsWhatIsWrong(t *testing.T) {
+func TestCheckRejectsBadRuns(t *testing.T) {
 	for name, tc := range map[string]struct {
 		spoil func(acks []ack, n2 *int64)
 		want  string

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestStopPassesOverMembersThatWereNotStarted(t *testing.T) {
+func TestStopSkipsMembersThatWereNotStarted(t *testing.T) {
 	c := &cluster{dir: t.TempDir(), fail: func(err error) { t.Error(err) }}
 	members, err := c.add(2)
 	require.NoError(t, err)

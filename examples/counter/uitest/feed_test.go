@@ -75,8 +75,8 @@ type site struct {
 	stop func()
 }
 
-// TestTheManualsScriptMissesNothing runs the JavaScript of the manual in a browser behind nginx.
-func TestTheManualsScriptMissesNothing(t *testing.T) {
+// TestManualsScriptMissesNoEvent runs the JavaScript of the manual in a browser behind nginx.
+func TestManualsScriptMissesNoEvent(t *testing.T) {
 	browser := findBrowser()
 	if _, err := exec.LookPath("nginx"); err != nil || browser == "" {
 		t.Skip("needs nginx, and Chromium or Chrome")

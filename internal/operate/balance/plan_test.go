@@ -177,7 +177,7 @@ func TestRebalanceIsEvenAndCopiesNoMoreThanNeeded(t *testing.T) {
 	})
 }
 
-func TestInterruptedRebalanceComesToRest(t *testing.T) {
+func TestInterruptedRebalanceConverges(t *testing.T) {
 	slow.Test(t)
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
@@ -196,7 +196,7 @@ func TestInterruptedRebalanceComesToRest(t *testing.T) {
 	})
 }
 
-func TestDrainLeavesOnlyWhatItNames(t *testing.T) {
+func TestDrainLeavesOnlyReplicasThatItReportsAsSkipped(t *testing.T) {
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
 		w.processes[2].Managed = true
@@ -252,7 +252,7 @@ func TestRebalanceSpreadsVotersOverAllZones(t *testing.T) {
 	})
 }
 
-func TestNoVoterMovesOnAGuessAboutAZone(t *testing.T) {
+func TestNoVoterMovesWhileAZoneIsUnknown(t *testing.T) {
 	w := newWorld(rand.New(rand.NewPCG(0, 0)), 5, 3, 1)
 	for i, zone := range []string{"x", "y", "z", "x", "y"} {
 		w.processes[i].Zone = zone

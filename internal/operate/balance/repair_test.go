@@ -24,7 +24,7 @@ func (w *world) goal(voters int) Goal {
 	return goal
 }
 
-func TestRepairComesToAnEnd(t *testing.T) {
+func TestRepairConverges(t *testing.T) {
 	slow.Test(t)
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
@@ -56,7 +56,7 @@ func withDeadProcess(groups int) (*world, func() Cluster) {
 	}
 }
 
-func TestRepairReplacesOnlyWhomTheGroupMissesToo(t *testing.T) {
+func TestRepairReplacesOnlyMembersThatTheGroupCannotReachEither(t *testing.T) {
 	w, cluster := withDeadProcess(2)
 	w.groups["g1"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
 	goal := w.goal(3)
@@ -80,7 +80,7 @@ func TestRepairRepairsBeforeItDrains(t *testing.T) {
 	require.Equal(t, []string{"move g2 n0", "move g0 n1", "move g1 n1"}, order)
 }
 
-func TestRepairRefillsBeforeItEvensOut(t *testing.T) {
+func TestRepairRefillsBeforeItRebalances(t *testing.T) {
 	w, _ := withDeadProcess(9)
 	delete(w.data, replica{"g4", "n1"})
 	require.Equal(t, []Step{{Kind: StepStart, Group: "g4", To: "n1"}},
@@ -103,7 +103,7 @@ func TestRepairIgnoresWhatNoticesSayAboutProcesses(t *testing.T) {
 }
 
 // Replicas fail at random, and some processes keep replicas from before a recovery.
-func TestRepairKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
+func TestRepairKeepsWorkingVotersAndReplicasOfSplitGroups(t *testing.T) {
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		goal, kept := w.goal(3), map[replica]bool{}
 		for _, id := range slices.Sorted(maps.Keys(w.groups)) {

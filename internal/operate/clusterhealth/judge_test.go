@@ -43,7 +43,7 @@ func TestProcessesThatDisagreeAboutReplicasAreNamed(t *testing.T) {
 	require.Contains(t, v.Health.Warnings[0].String(), "n2: has Replicas (--voters) 5, and n1 has 3")
 }
 
-func TestRepairCallsGroupsAsTheirListDoes(t *testing.T) {
+func TestRepairNamesGroupsAsTheGroupListDoes(t *testing.T) {
 	v := judge(&facts{id: "n1", quorum: true,
 		intent: Intent{Processes: []adminjson.ClusterProcess{{ID: "n1"}},
 			Groups: []adminjson.ClusterGroup{{Name: "acme", Group: "g"}}},

@@ -20,7 +20,7 @@ func claimOf(name string, number uint64, works bool, on ...raft.PeerID) Command 
 	}}}
 }
 
-func TestOnlyWhatAnotherDirectoryHasMadeIsClaimable(t *testing.T) {
+func TestOnlyGroupsOfAnotherDirectoryAreClaimable(t *testing.T) {
 	d := newTester(t)
 	d.do(claimOf("known", 1, true, "a"))
 	d.do(claimOf("gone", 2, true, "a"))

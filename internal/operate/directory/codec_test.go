@@ -100,7 +100,7 @@ func checkGolden(t *testing.T, version string, commands []Command) {
 	}
 }
 
-func TestAJournalMayEndAnywhere(t *testing.T) {
+func TestJournalMayBeTruncatedAtAnyByte(t *testing.T) {
 	data := golden(t, "v1/copy")
 	for end := bytes.IndexByte(data, '\n') + 1; end < len(data); end += 37 {
 		s, err := DecodeJournal(data[:end])
@@ -114,7 +114,7 @@ func seal(body []byte) []byte {
 	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
 }
 
-func TestWhatIsNotUnderstoodIsRefused(t *testing.T) {
+func TestUnknownEncodingsAreRefused(t *testing.T) {
 	_, err := DecodeCommand(seal([]byte(`3 {"pause":true}`)))
 	require.ErrorIs(t, err, raft.ErrFormat)
 	for _, body := range []string{

@@ -16,7 +16,7 @@ func (d tester) rejoin(id raft.PeerID) notice.State {
 	return p.State
 }
 
-func TestDrainOutlastsTheRecord(t *testing.T) {
+func TestDrainOutlastsTheRecordOfItsProcess(t *testing.T) {
 	for _, state := range []notice.State{notice.Active, notice.Drained, notice.Retired} {
 		d := newTester(t)
 		d.do(Command{SetState: &SetState{"a", state}})

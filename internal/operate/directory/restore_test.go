@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// TestOnlyItsActivationShowsAStagedGroup applies commands for one name in any order.
-func TestOnlyItsActivationShowsAStagedGroup(t *testing.T) {
+// TestStagedGroupIsHiddenUntilActivated applies commands for one name in any order.
+func TestStagedGroupIsHiddenUntilActivated(t *testing.T) {
 	replaced := 0
 	for seed := range uint64(40) {
 		d, rng := newTester(t), rand.New(rand.NewPCG(seed, 0))

@@ -56,7 +56,7 @@ func (d tester) dropped(g Group, on ...raft.PeerID) {
 	}
 }
 
-func TestOnlyWhatTheDirectoryHasHadIsDead(t *testing.T) {
+func TestOnlyGroupsThatTheDirectoryOnceListedAreDead(t *testing.T) {
 	d := newTester(t)
 	g := d.ready("acme")
 	require.EqualValues(t, "acme.abc123-1", g.ID)
@@ -78,7 +78,7 @@ func TestAnIDThatAProgramHasChosenIsItsName(t *testing.T) {
 	}
 }
 
-func TestLateCommandsMissALaterGroup(t *testing.T) {
+func TestLateCommandsDoNotAffectARecreatedGroup(t *testing.T) {
 	d := newTester(t)
 	d.do(Command{Create: &Create{"acme", 10}})
 	stale := d.placement("acme")
@@ -96,7 +96,7 @@ func TestLateCommandsMissALaterGroup(t *testing.T) {
 	require.Equal(t, g, d.record("acme"))
 }
 
-func TestAFoundingThatWasGivenUpIsNeverReady(t *testing.T) {
+func TestAbandonedBootstrapIsNeverReady(t *testing.T) {
 	d := newTester(t)
 	d.do(Command{Create: &Create{"acme", 10}})
 	d.do(d.placement("acme"))
@@ -110,7 +110,7 @@ func TestAFoundingThatWasGivenUpIsNeverReady(t *testing.T) {
 	require.Equal(t, 1, d.Load("a"))
 }
 
-func TestFoundingsThatKeepFailingTakeNoRoom(t *testing.T) {
+func TestRepeatedlyFailingBootstrapsDoNotGrowTheState(t *testing.T) {
 	d := newTester(t)
 	used := d.ready("used")
 	for _, name := range []string{"a", "b", "c"} {
@@ -145,7 +145,7 @@ func TestADeletionWaitsForAReplicaThatWasJoining(t *testing.T) {
 	require.Zero(t, d.Load("b"))
 }
 
-func TestARouteNeverGoesBack(t *testing.T) {
+func TestRouteNeverRevertsToAnOlderConfiguration(t *testing.T) {
 	d := newTester(t)
 	g := d.ready("acme")
 	d.do(Command{Enlist: &Replica{g.ID, "d"}})
@@ -193,7 +193,7 @@ func TestProcesses(t *testing.T) {
 	require.ErrorIs(t, d.try(Command{SetState: &SetState{"a", notice.Active}}), ErrRetired)
 }
 
-func TestRoom(t *testing.T) {
+func TestCapacityLimits(t *testing.T) {
 	for want, limits := range map[int][]int{
 		0: {9, 9}, 2: {2, 9, 9}, 12: {9, 9, 9, 9}, 3: {2, 2, 2, 100},
 		MaxGroups: {65536, 65536, 65536, 65536, 65536},
@@ -208,7 +208,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-func TestFoundersNeedAMajorityThatWorks(t *testing.T) {
+func TestInitialVotersNeedAWorkingMajority(t *testing.T) {
 	d := newTester(t)
 	choose := func(up string) (chosen ids) {
 		works := func(id raft.PeerID) bool { return string(id) >= up }

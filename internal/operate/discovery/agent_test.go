@@ -18,7 +18,7 @@ func agent(t *testing.T, r Record, saving error) *Agent {
 	return a
 }
 
-func TestOnlyTheChosenDirectoryFounds(t *testing.T) {
+func TestOnlyTheChosenDataDirectoryBootstraps(t *testing.T) {
 	for dir, want := range map[uint64][]raft.Peer{1: {{ID: "a", Addr: "a:1"}}, 3: nil} {
 		a := agent(t, Record{ID: "a", Dir: dir, Chosen: []Founder{{"a", "a:1", 1, false}}}, nil)
 		peers, ok := a.Settled()
@@ -27,7 +27,7 @@ func TestOnlyTheChosenDirectoryFounds(t *testing.T) {
 	}
 }
 
-func TestNoPromiseWithoutTheDisk(t *testing.T) {
+func TestNoPromiseUnlessItIsPersisted(t *testing.T) {
 	full := errors.New("disk full")
 	a := agent(t, Record{ID: "a"}, full)
 	reply, err := a.Answer(Card{Record: Record{ID: "b"}, Expect: 1, Ballot: Ballot{N: 1}}, false)
@@ -35,7 +35,7 @@ func TestNoPromiseWithoutTheDisk(t *testing.T) {
 	require.Zero(t, reply.Promised)
 }
 
-func TestRefusesTwinsAndOtherLives(t *testing.T) {
+func TestRefusesDuplicateIDsAndMembersOfOtherGroups(t *testing.T) {
 	a := agent(t, Record{ID: "a", Dir: 1}, nil)
 	require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Life: 4}, Commit: 2}))
 	_, err := a.Answer(Card{Record: Record{ID: "a", Dir: 3}, Addr: "x:1", Running: true}, true)
@@ -56,7 +56,7 @@ func TestCardHasTheLifeAfterARestart(t *testing.T) {
 }
 
 // Leaders of eccae5fb add whoever is running and names no other life.
-func TestImportedMemberDoesNotApply(t *testing.T) {
+func TestImportedMemberDoesNotAskToJoin(t *testing.T) {
 	a := agent(t, Record{ID: "a", Dir: 1}, nil)
 	m := Member{Configuration: raft.Configuration{Index: 7, Voters: []raft.Peer{a.o.Self}}}
 	require.NoError(t, a.Observe(m))
@@ -92,7 +92,7 @@ func TestOnlyACallerWithTheSameSeedsIsCalledBack(t *testing.T) {
 	}
 }
 
-func TestSeedsAreBelievedFirst(t *testing.T) {
+func TestSeedsTakePrecedenceOverOtherMachines(t *testing.T) {
 	a := agent(t, Record{ID: "a", Dir: 1}, nil)
 	a.Begin([]string{"s:1", "t:1"})
 	_, err := a.End(map[string]Card{
@@ -180,7 +180,7 @@ func TestMemberThatIsRemovedAtOnceStaysOut(t *testing.T) {
 }
 
 // Earlier releases refuse version 2, and would ignore the key.
-func TestWhatNamesAWitnessHasVersion2(t *testing.T) {
+func TestEncodingsWithAWitnessHaveVersion2(t *testing.T) {
 	founders := []Founder{{"a", "a:1", 1, false}, {"b", "b:1", 1, false}, {"w", "w:1", 1, true}}
 	plain := Card{Record: Record{ID: "a"}, Addr: "a:1", Proposal: founders[:2]}
 	require.Equal(t, "JRJ1", string(Encode(plain)[:4]))

@@ -34,7 +34,7 @@ func peers(letters string) (list []raft.Peer) {
 	return list
 }
 
-func TestOwnProblems(t *testing.T) {
+func TestMemberReportsItsOwnProblems(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"has failed: EIO":    func(f *Facts) { f.Fault, f.Stopped = errors.New("EIO"), true },
 		"was stopped":        func(f *Facts) { f.Stopped = true },
@@ -102,7 +102,7 @@ func TestProblemsOfAFollower(t *testing.T) {
 	}
 }
 
-func TestSpare(t *testing.T) {
+func TestSpareVoterCount(t *testing.T) {
 	for voters, want := range map[string]int{"a": 0, "ab": 0, "abc": 1, "abcd": 1, "abcde": 2} {
 		require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: want}, Judge(leaderOf(voters)))
 	}
@@ -121,13 +121,13 @@ func TestSpare(t *testing.T) {
 	}
 }
 
-func TestNoNewsIsNotGoodNews(t *testing.T) {
+func TestUnknownProgressDoesNotCountAsHealthy(t *testing.T) {
 	f := leaderOf("abc")
 	f.Seen.Peers[0] = core.PeerObservations{}
 	require.Equal(t, Verdict{Leads: true, CanCommit: true, Unconfirmed: []raft.PeerID{"b"}}, Judge(f))
 }
 
-func TestWarningsCostNoSpare(t *testing.T) {
+func TestWarningsDoNotReduceSpareVoters(t *testing.T) {
 	f := leaderOf("abc")
 	b := &f.Seen.Peers[0]
 	b.Applied, b.Apply, b.Forwards = 0, observe.Lag{}, observe.Stream{Quiet: time.Hour}

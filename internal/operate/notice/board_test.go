@@ -83,7 +83,7 @@ func sealed(body []byte) []byte {
 	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
 }
 
-func TestLaterVersionIsNoDamage(t *testing.T) {
+func TestLaterVersionIsNotReportedAsDamage(t *testing.T) {
 	_, err := Decode(sealed([]byte("2 anything")))
 	require.ErrorIs(t, err, raft.ErrFormat)
 }

@@ -13,7 +13,7 @@ import (
 
 // Any members leave at once, while others fail and return. The group keeps three voters throughout,
 // and in the end the leavers are out, as far as others can take their votes.
-func TestLeaversGoWithoutWeakeningTheGroup(t *testing.T) {
+func TestMembersLeaveWithoutWeakeningTheGroup(t *testing.T) {
 	p := Policy{Voters: 3, StableAfter: time.Minute, UnfitAfter: time.Minute}
 	votes := func(m Member) bool { return m.Voter }
 	leaves := func(m Member) bool { return m.Leaving }

@@ -148,7 +148,7 @@ func TestLookupIP(t *testing.T) {
 	}
 }
 
-func TestAClaimNamesTheVersionThatItRestsOn(t *testing.T) {
+func TestClaimSendsResourceVersion(t *testing.T) {
 	patches := make(chan string, 1)
 	s := open(t, func(w http.ResponseWriter, r *http.Request) {
 		if patch, _ := io.ReadAll(r.Body); r.Method == http.MethodPatch {

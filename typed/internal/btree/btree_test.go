@@ -70,7 +70,7 @@ func requireSound(t *testing.T, s Snapshot, want map[string]string) (height int)
 	return height
 }
 
-func TestSnapshotsKeepWhatAGoMapHad(t *testing.T) {
+func TestSnapshotsMatchAGoMapModel(t *testing.T) {
 	tallest := 0
 	for seed, keys := range []int{20, 200, 2000, 12_000} {
 		p, frozen := newPair(uint64(seed), keys), map[Snapshot]map[string]string{}

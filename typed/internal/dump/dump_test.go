@@ -80,7 +80,7 @@ func TestAllThatIsStoredIsShown(t *testing.T) {
 	require.Equal(t, `5`, written(t, color(5)), "its MarshalText panics")
 }
 
-func TestPrivateStructuresEnd(t *testing.T) {
+func TestDumpOfPrivateStructuresTerminates(t *testing.T) {
 	type node struct{ left, right *node }
 	type state struct {
 		mu    sync.Mutex

@@ -163,7 +163,7 @@ func appended(t *testing.T, typ *Type, v any, z Zeros) []byte {
 	return b
 }
 
-func TestADraftHasTheBytesOfTheValueAsItWas(t *testing.T) {
+func TestDraftIsUnaffectedByLaterChanges(t *testing.T) {
 	slow.Test(t)
 	typ, holes := stateFor[drafted](t), 0
 	outline := NewOutline([]Named{{Type: typ, GoType: reflect.TypeFor[drafted]()}})
@@ -188,7 +188,7 @@ func TestADraftHasTheBytesOfTheValueAsItWas(t *testing.T) {
 	require.Greater(t, holes, 20)
 }
 
-func TestChecksAndInspectionsSeeWhatIsInTheHoles(t *testing.T) {
+func TestChecksAndInspectionsCoverLargeCollectionsOfADraft(t *testing.T) {
 	type (
 		wide struct {
 			Counts map[int]int64

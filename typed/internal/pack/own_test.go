@@ -118,7 +118,7 @@ func TestAnArgumentGetsThePointerThatItAlwaysGot(t *testing.T) {
 	require.Equal(t, released, encode(t, payment{}))
 }
 
-func TestACodecThatIgnoresMethodsIsFoundOut(t *testing.T) {
+func TestCodecThatIgnoresMethodsIsDetected(t *testing.T) {
 	type account struct {
 		Balances map[string]money
 		Limit    *big.Int

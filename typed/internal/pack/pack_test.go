@@ -87,7 +87,7 @@ type (
 	}
 )
 
-func TestAnyValueSurvives(t *testing.T) {
+func TestAnyValueRoundTrips(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) { survives(t, rapid.Make[everything]().Draw(t, "value")) })
 }
 
@@ -120,7 +120,7 @@ func (s *set) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-func TestCornersSurvive(t *testing.T) {
+func TestEdgeCasesRoundTrip(t *testing.T) {
 	survives(t, everything{})
 	survives(t, everything{
 		Inner: Inner{Ok: new(false)}, Bytes: []byte{}, Blob: blob{}, Blobs: [][]byte{nil, {}, {0}},
@@ -276,7 +276,7 @@ func refusal[T any](r pack.Rules) string {
 	return ""
 }
 
-func TestWhatWouldNotSurviveIsRefused(t *testing.T) {
+func TestTypesThatCannotRoundTripAreRefused(t *testing.T) {
 	type (
 		job     struct{ id int }
 		queue   struct{ Jobs map[string][]job }

@@ -70,7 +70,7 @@ func TestSecondLeaderOfATermIsNotSeen(t *testing.T) {
 		s.hears("java2:1", 5, 0, nil).Answers[0].Response)
 }
 
-func TestRequestThatOvertookAnother(t *testing.T) {
+func TestReorderedRequests(t *testing.T) {
 	s := newSide(t)
 	s.hears("java1:1", 1, 0, []byte{}) // a probe
 	out := s.hears("java1:1", 1, 1, nil, command())
@@ -188,7 +188,7 @@ func TestSnapshotIsAnnouncedOnlyWithLeaderHeartbeats(t *testing.T) {
 
 // The core follows no leader to a term that would leave few others. Nor may the leader of a healthy
 // group be told of it.
-func TestOneCallDoesNotUseUpTheTerms(t *testing.T) {
+func TestOneCallCannotExhaustTheTermRange(t *testing.T) {
 	s := newSide(t)
 	s.hears("java1:1", 3, 0, nil)
 	s.hears("stranger:1", 1<<62-1, 0, nil)

@@ -192,7 +192,7 @@ func entriesAfter(prev raft.LogID) []raft.Entry {
 	return entries
 }
 
-func TestEntriesThereAndBack(t *testing.T) {
+func TestEntriesRoundTrip(t *testing.T) {
 	prev := raft.LogID{Term: 3, Index: 40}
 	entries := entriesAfter(prev)
 	r := AppendEntriesRequest{Term: 9, PrevLogTerm: 3, PrevLogIndex: 40}
@@ -212,7 +212,7 @@ func TestEntriesThereAndBack(t *testing.T) {
 	}
 }
 
-func TestEntriesThatNoLeaderSends(t *testing.T) {
+func TestInvalidEntriesAreRefused(t *testing.T) {
 	for name, change := range map[string]func(r *AppendEntriesRequest){
 		"a later term than the leader's": func(r *AppendEntriesRequest) { r.Term = 3 },
 		"a falling term":                 func(r *AppendEntriesRequest) { r.Entries[4].Term = 2 },
