@@ -139,7 +139,7 @@ func (h *handler) serveFiles(mux *http.ServeMux, files ...string) {
 func sameOrigin(mux *http.ServeMux) http.Handler {
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fail(w, forbidden(errors.New("web pages of other sites can't change anything")))
+		fail(w, forbidden(errors.New("cross-origin requests are not allowed to make changes")))
 	}))
 	return pages.Handler(mux)
 }

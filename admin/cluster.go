@@ -91,8 +91,8 @@ func (h *clusterHandler) processMux() *http.ServeMux {
 	mux.Handle(directoryPath+"/",
 		http.StripPrefix(directoryPath, PilotHandler(h.cluster.Pilot(), everybody)))
 	mux.Handle("POST "+directoryPath+"/restore", conflict(
-		"an older directory would not fit the groups that exist",
-		"restore the groups with raftctl restore, which enters them in the directory"))
+		"an older state of the directory group would not match the groups that exist",
+		"restore the groups with raftctl restore, which registers them in the directory"))
 	placing := conflict("the cluster places its replicas itself", "use raftctl drain and undrain")
 	mux.Handle("/placement", placing)
 	mux.Handle("/placement/", placing)
@@ -103,7 +103,7 @@ func (h *clusterHandler) processMux() *http.ServeMux {
 			return
 		}
 		conflict("one process has only some of the cluster's groups",
-			"use raftctl backup and raftctl restore, of a release that knows clusters")(w, r)
+			"use raftctl backup and raftctl restore, from a release that supports clusters")(w, r)
 	}
 	mux.HandleFunc("POST /backup", ofOneGroup)
 	mux.HandleFunc("POST /restore", ofOneGroup)

@@ -172,7 +172,7 @@ func (h *clusterHandler) create(ctx context.Context, r *http.Request) (any, erro
 		return g, nil
 	}
 	return nil, &raft.Error{Op: "create " + name, Outcome: raft.Committed,
-		Err: errors.New("the group was deleted again at once")}
+		Err: errors.New("the group was deleted immediately after it was created")}
 }
 
 func (h *clusterHandler) deleteGroup(ctx context.Context, r *http.Request) (any, error) {

@@ -91,7 +91,7 @@ func (h *hostHandler) byGroup(pattern string, own http.HandlerFunc) http.Handler
 
 var (
 	errNoGroup   = errors.New("this process has no group")
-	errUnstarted = errors.New("this process has stored, but not started group")
+	errUnstarted = errors.New("this process has the data on disk, but has not started group")
 )
 
 func (h *hostHandler) find(names []string) (*node.Node, error) {

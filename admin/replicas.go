@@ -225,7 +225,7 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 		return err
 	}
 	if worksAsMember(ctx, n) {
-		return &refusal{errors.New("the replica is kept, because a majority confirms that it is a " +
+		return &refusal{errors.New("the replica is kept, because a majority confirms that this process is a " +
 			"member: if that lasts, there are two groups of this name"), http.StatusConflict}
 	}
 	if err := ctx.Err(); err != nil {

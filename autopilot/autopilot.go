@@ -317,7 +317,7 @@ func (p *Pilot) steer(ctx context.Context) {
 		done.failure = "; that has failed: " + err.Error()
 	}
 	if err != nil && news && !errors.Is(err, context.Canceled) {
-		p.log.Warn("autopilot: a change has failed, and is tried again if it is still needed",
+		p.log.Warn("autopilot: a membership change failed, and will be retried if it is still needed",
 			"change", text, "error", err)
 	}
 	if p.watch.Tried(step); p.joiner != nil {

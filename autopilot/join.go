@@ -213,7 +213,7 @@ func (j *joiner) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
 	defer cancel()
 	to, err := n.TransferLeadership(ctx, to)
-	j.log.Info("autopilot: a machine can't join through the leader, which was asked to hand over",
+	j.log.Info("autopilot: a machine can't join through the leader, which was asked to transfer leadership",
 		"leader", missed.ID, "to", to, "error", err)
 }
 
@@ -315,7 +315,7 @@ func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (disco
 		Body: discovery.Encode(c),
 	})
 	if discovery.KnowsNoWitness(err) {
-		err = fmt.Errorf("%s runs an earlier release, which knows no witnesses: upgrade it: %w",
+		err = fmt.Errorf("%s runs an earlier release, which does not support witnesses: upgrade it: %w",
 			addr, err)
 	}
 	if err != nil {

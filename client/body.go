@@ -93,7 +93,7 @@ type stream struct {
 // loan is the handle through which one attempt reads a [stream].
 type loan struct{ stream *stream }
 
-var errBodyTaken = errors.New("client: the request's body was closed, or has gone to another attempt")
+var errBodyTaken = errors.New("client: the request's body was closed, or is being read by another attempt")
 
 // lend returns a new loan and ends the earlier one. It returns nil if a part of the stream has been read.
 func (s *stream) lend() io.ReadCloser {

@@ -16,7 +16,7 @@ import (
 // back. The process at once records their names in the directory group, which is called claiming them. But clients
 // reach such a group only after it has been seen to work, because a single replica may be the leftover of a deletion.
 
-var errForeign = errors.New("most voters of the group are no processes of this cluster")
+var errForeign = errors.New("most voters of the group are not processes of this cluster")
 
 // claim records the group of a local replica in the directory group. n is nil if the replica can't be started.
 func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) error {
@@ -170,7 +170,7 @@ func (c *Cluster) whyIncomplete() (why error) {
 			why = fmt.Errorf("the directory is new, and the processes %v may have groups that it lacks; "+
 				"start them, or wait for Options.DeadAfter", awaited)
 		case inherits && age < settling:
-			why = errors.New("the directory is new, and still takes in the groups that exist")
+			why = errors.New("the directory is new, and is still adopting the existing groups")
 		}
 	})
 	return why

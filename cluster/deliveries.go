@@ -95,7 +95,7 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	const orDiscard = ", or delete the group with its events by " + howToDiscard
 	switch {
 	case tooOld:
-		waiting = "the group's leader runs release 7 of the library, which can't tell; finish the upgrade" + orDiscard
+		waiting = "the group's leader runs release 7 of the library, which can't report undelivered events; finish the upgrade" + orDiscard
 	case failure != nil:
 		waiting = fmt.Sprintf("the group does not answer (%v); repair it%s", failure, orDiscard)
 	}

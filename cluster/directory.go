@@ -73,8 +73,8 @@ func (c *Cluster) launchDirectory() error {
 			err = n.Err()
 		}
 		if err != nil && c.life.Err() == nil {
-			c.log.Error("cluster: this process has lost its member of the directory. Its groups serve "+
-				"on, but it learns of no change, and counts as dead. Remove the cause and restart it; if "+
+			c.log.Error("cluster: this process has lost its member of the directory. Its groups keep serving, "+
+				"but it receives no directory updates, and counts as dead. Remove the cause and restart it; if "+
 				"the data is damaged, delete the folder first", "folder", c.directoryPath(), "error", err)
 		}
 	})

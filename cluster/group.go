@@ -120,7 +120,7 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 }
 
 var errNameReused = errors.New("an earlier attempt went to a group that was deleted, and the " +
-	"name has a new one; to reach that, call Cluster.Group again")
+	"name now belongs to a new group; to reach the new group, call Cluster.Group again")
 
 // noGroup is the lineage of a route whose concurrent calls have reached two different groups with its name.
 const noGroup raft.GroupID = "/"

@@ -145,7 +145,7 @@ func (c *Cluster) whyUnfinished(g directory.Group) string {
 			"keeps the name reserved for about %v", trustTimeouts*c.timeout)
 	}
 	return fmt.Sprintf("the group is not placed yet, which needs the directory's leader, and %d "+
-		"processes with room of which most are up", c.opts.Replicas)
+		"processes with free capacity, most of them running", c.opts.Replicas)
 }
 
 func whyNotAdopted(g directory.Group) string {

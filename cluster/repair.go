@@ -63,7 +63,7 @@ func (c *Cluster) beginFilling() bool {
 			err = errors.Join(f.Close(), files.SyncDir(c.hostOpts.Dir))
 		}
 		if err != nil {
-			c.log.Warn("cluster: can't note that this process is new, so after a restart it may be "+
+			c.log.Warn("cluster: can't record that this process is new, so after a restart it may be "+
 				"ready before it has its replicas", "error", err)
 		}
 	}

@@ -38,7 +38,7 @@ func (s *shares) take(g raft.GroupID, bytes int) error {
 	own := s.groups[g]
 	if !admits(s.limit, s.all, own, bytes) {
 		return fmt.Errorf("%w: the group has %d routed calls with %d bytes in progress on one process, "+
-			"which is its share", raft.ErrBusy, own.calls, own.bytes)
+			"which is the limit for one group", raft.ErrBusy, own.calls, own.bytes)
 	}
 	s.all, s.groups[g] = s.all.plus(1, bytes), own.plus(1, bytes)
 	return nil

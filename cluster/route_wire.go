@@ -139,7 +139,7 @@ func decodeCall(b []byte) (groupCall, error) {
 		call.read = bridge.Read{Mode: r.Byte(), AtLeast: raft.Index(r.Number()), MaxStale: duration()}
 		call.patience, call.unless = duration(), r.Bytes()
 	default:
-		return call, fmt.Errorf("%w: operation %d is of a later release", errors.ErrUnsupported, call.op)
+		return call, fmt.Errorf("%w: operation %d is from a later release", errors.ErrUnsupported, call.op)
 	}
 	call.body = r.Rest
 	return call, r.Err()

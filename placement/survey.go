@@ -130,7 +130,7 @@ func forEach(n, limit int, f func(int)) {
 	workers.Wait()
 }
 
-var errNoHost = errors.New("the answer is not that of admin.HostHandler")
+var errNoHost = errors.New("the answer is not from admin.HostHandler")
 
 // temporary marks an error after which a job inspects the group again, and retries.
 type temporary struct{ error }

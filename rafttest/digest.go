@@ -39,8 +39,7 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 				"Its Saver writes while Apply continues: let Digest copy or encode all that Apply changes"},
 		} {
 			if want != nil && other.digest != nil && want.String() != other.digest.String() {
-				return fmt.Sprintf("the digest at %s %s: %s\nNode.Verify would say that sound members have "+
-					"diverged. %s", c.event(cut-1), other.what,
+				return fmt.Sprintf("the digest at %s %s: %s\nNode.Verify would say that correct members have diverged. %s", c.event(cut-1), other.what,
 					difference(want.String(), other.digest.String()), other.advice)
 			}
 		}

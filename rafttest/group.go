@@ -204,7 +204,7 @@ func (g *Group) Apply(cmd []byte) any {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
 	}
-	g.fail("no leader stays long enough to apply %s%s", shown(), g.describe())
+	g.fail("no leader stays in office long enough to apply %s%s", shown(), g.describe())
 	return nil
 }
 

@@ -123,8 +123,8 @@ func (c *checker) dependsOnBatches(first *replayRun) string {
 	}
 	for _, size := range []int{2, 7, len(c.log)} {
 		if d := c.differ(first, c.replay(size), 0); d != "" {
-			return "the same log gives different results in other batches: " + d + "\nEvery member gets " +
-				"other batches: ApplyBatch must do the same as if each command came alone"
+			return "the same log gives different results in other batches: " + d + "\nEvery member " +
+				"batches the commands differently: ApplyBatch must do the same as if each command came alone"
 		}
 	}
 	return ""
@@ -209,7 +209,7 @@ func (c *checker) lossAdvice(cut int) string {
 
 func (c *checker) keepsState(first *replayRun) string {
 	return c.restoresBadly(first, true, func(int) string {
-		return "That is only so if the state machine was used before. Restore must replace the whole " +
+		return "This happens only if the state machine was used before. Restore must replace the whole " +
 			"state: make new maps and slices, and set every field"
 	})
 }

@@ -31,7 +31,7 @@ func (r *simulation) start(member int) fsm.StateMachine {
 	}
 	m := &simulated{simulation: r, id: raft.PeerID(fmt.Sprintf("n%d", member+1)), at: r.history[0],
 		from: r.history[0]}
-	m.do("the function that makes it", func() error {
+	m.do("the function that creates it", func() error {
 		m.machine = r.machine()
 		return nil
 	})

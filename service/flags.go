@@ -75,7 +75,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 		if value := os.Getenv(name); clean(value) != "" {
 			if err := (setting{f.Value, nil, path}).Set(value); err != nil {
 				c.environment = errors.Join(c.environment,
-					fmt.Errorf("service: %s=%q is no value for --%s: %w", name, value, f.Name, err))
+					fmt.Errorf("service: %s=%q is not a valid value for --%s: %w", name, value, f.Name, err))
 			}
 		}
 	})
@@ -102,13 +102,13 @@ func (c *Config) readSecret(name string) string {
 func (c *Config) defineProcess(f *flag.FlagSet) {
 	n := &c.Node
 	f.StringVar((*string)(&n.ID), "id", string(n.ID),
-		"`name` of this member, for ever; a group of one needs none")
+		"`name` of this member, which must never change; a group of one needs none")
 	f.StringVar(&n.Dir, "dir", n.Dir,
-		"`directory` for its log and snapshots; a group of one uses data/CLUSTER by default")
+		"`directory` for this member's log and snapshots; a group of one uses data/CLUSTER by default")
 	f.StringVar(&n.Cluster, "cluster", c.cluster(), "`name` of the cluster, as in the certificates")
 	f.StringVar(&c.Addr, "addr", c.Addr,
 		"`host:port` at which other members reach this one; otherwise "+defaultAddr)
-	f.StringVar(&c.Listen, "listen", c.Listen, "`host:port` to listen on for them; otherwise --addr")
+	f.StringVar(&c.Listen, "listen", c.Listen, "`host:port` to listen on for other members; by default --addr")
 	f.StringVar(&c.HTTP, "http", c.httpAddr(), "`host:port` for clients, probes and operators, "+
 		"whose password is $"+c.variable("password"))
 	f.StringVar(&c.TLS, "tls", c.TLS, "`directory` with tls.crt, tls.key and ca.crt")
@@ -119,9 +119,8 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 		"compress entries and snapshots between the members that have this flag")
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
-		"`time` after which a client's request fails; 0: never")
-	f.Func("request-body-limit", "`size` of the longest body of a client's request; 0: any "+
-		"(default 32MiB)", c.setBodyLimit)
+		"`time` after which a client's request fails; 0 disables the timeout")
+	f.Func("request-body-limit", "`size` of the longest body of a client's request; 0 means no limit (default 32MiB)", c.setBodyLimit)
 	f.DurationVar(&c.Drain, "drain", c.Drain,
 		"`time` for which the readiness probe fails before a graceful shutdown")
 }
@@ -136,13 +135,13 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 	f.BoolVar(&n.Witness, "witness", n.Witness,
 		"vote and keep the log, but hold no state and serve no clients")
 	f.Func("witness-limit", "`size` of the log that a witness keeps for a voter that is down, before "+
-		"writes stop; 0: any (default 4GiB)", c.setWitnessLimit)
+		"writes stop; 0 means no limit (default 4GiB)", c.setWitnessLimit)
 	f.DurationVar(&a.DeadAfter, "dead-after", cmp.Or(a.DeadAfter, 10*time.Minute),
-		"`time` after which a silent member is replaced; 0: never")
+		"`time` after which a silent member is replaced; 0 disables replacement")
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
-		"`time` after which followers give up a silent leader")
+		"`time` after which followers start an election if the leader is silent")
 	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
-		"`time` between comparisons of the members' states; 0: never (default: about an hour after a "+
+		"`time` between comparisons of the members' states; 0 disables them (default: about an hour after a "+
 			"change, if that holds up nothing)")
 	verify := f.Lookup("verify")
 	verify.Value = verifyFlag{verify.Value.(flag.Getter), &c.neverVerify}

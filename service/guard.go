@@ -38,7 +38,7 @@ func (s *Server) newGuard() guard {
 	check := c.checkUser
 	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
 		check = c.checkLocal
-		c.log().Warn("service: /raft/ has no password, and this system does not tell who connects, so "+
+		c.log().Warn("service: /raft/ has no password, and this system does not identify the connecting user, so "+
 			"every local user and every client of a proxy can read and replace all data: set "+
 			c.variable("password")+" before you put a proxy in front", "error", err)
 	} else {

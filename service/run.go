@@ -115,7 +115,7 @@ func (c *Config) run(
 	}
 	c.addURLLabel(server)
 	if rest := c.commandLine.rest(); len(rest) > 0 {
-		c.log().Warn("service: the end of the command line is no flag, and sets nothing",
+		c.log().Warn("service: the arguments at the end of the command line are not flags, and set nothing",
 			"first", rest[0])
 	}
 	c.log().Info("service: listening", "id", c.Node.ID, "addr", c.Node.Transport.Addr(),
@@ -218,7 +218,7 @@ func (c *Config) complete() error {
 		}
 	} else if n.ID == "" || n.Dir == "" && (n.Store == nil || n.Snapshots == nil) {
 		errs = append(errs, errors.New("service: a member of a group needs --id, a name that no other "+
-			"member has, and --dir, a directory on a disk that lasts"))
+			"member has, and --dir, a directory on a persistent disk"))
 	}
 	if c.hasSeeds() {
 		n.Bootstrap = cmp.Or(n.Bootstrap, node.BootstrapNever)

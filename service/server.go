@@ -262,7 +262,7 @@ func (s *Server) serve(
 	finish, cancel := context.WithTimeout(context.Background(), s.config.RequestTimeout+finishTime)
 	defer cancel()
 	if late := s.http.Shutdown(finish); late != nil {
-		s.config.log().Warn("service: requests that are still open are cut off", "error", late)
+		s.config.log().Warn("service: aborting the requests that are still open", "error", late)
 	}
 	_ = s.Close() // Shutdown has closed the listener
 	return errors.Join(err, stop())

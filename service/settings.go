@@ -176,8 +176,7 @@ func (l *commandLine) check() error {
 		return nil
 	}
 	stray := func(advice string) error {
-		return fmt.Errorf("service: %q on the command line is no flag, so it and all after it would be "+
-			"ignored: %s", rest[0], advice)
+		return fmt.Errorf("service: %q on the command line is not a flag, so it and all later arguments would be ignored: %s", rest[0], advice)
 	}
 	const quote = "write a list without spaces, or put the value in quotes"
 	if _, isTruth := truthOf(clean(rest[0])); isTruth && l.last.IsBoolFlag() {

@@ -77,7 +77,7 @@ func (a *actor) suspendBackground() {
 		select {
 		case <-call.done:
 		case <-limit:
-			a.member.Logger().Error("typed: background work ignores the end of its context, and is left running " +
+			a.member.Logger().Error("typed: background work ignores the cancellation of its context, and is left running " +
 				"although the group is held; correct the program")
 			return
 		}

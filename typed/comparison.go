@@ -22,10 +22,10 @@ const maxComparedPause = 50 * time.Millisecond
 // These are the logged reasons for not comparing states.
 const (
 	noDigest   = "the state saves itself, and has no method Digest"
-	unmeasured = "its pause has not been measured since it was restored; the next snapshot does that"
+	unmeasured = "the pause that a comparison would cause is unknown since the state was restored; the next snapshot measures it"
 	longPause  = "that would hold up commands; keep large collections in a typed.Map, or use --verify"
 	unstable   = "the codec or a method MarshalBinary gives different bytes for equal values, so " +
-		"sound members would seem to have diverged; let it sort its maps"
+		"correct members would seem to have diverged; let it sort its maps"
 	unanswerable = "the last attempt has failed"
 )
 

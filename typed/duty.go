@@ -172,7 +172,7 @@ func (w *worker) trouble() string {
 	backlog := w.backlog
 	// Replace the advice in w.backlog, which assumes that the group accepts the duty's command.
 	if errors.Is(w.lastErr, raft.ErrVersion) {
-		backlog = "the group does not take its command yet; finish the upgrade"
+		backlog = "the group does not accept its command yet; finish the upgrade"
 	} else if final {
 		backlog = "its command is refused; correct the program, and give the corrected alarm the next typed.Since, so " +
 			"that it rings only when all members are upgraded"

@@ -168,8 +168,7 @@ func (d *delivery) call(term context.Context, history string, events []Event[[]b
 	case err := <-done:
 		return err
 	case <-time.After(sendGrace):
-		d.worker.member.Logger().Error("typed: " + d.worker.name + " ignores the end of its context, " +
-			"and is left running; correct the program")
+		d.worker.member.Logger().Error("typed: " + d.worker.name + " ignores the cancellation of its context, and is left running; correct the program")
 		return term.Err()
 	}
 }
@@ -186,8 +185,8 @@ func (d *delivery) report(l *eventLog, p progress) {
 	if share >= 0.5 {
 		by = max(by, tolerated)
 	}
-	d.worker.behind(by, fmt.Sprintf("%d events wait, the oldest since %s; they take %.0f%% of their "+
-		"room, and at 100%% commands that append events are refused; repair the receiver", len(waiting),
+	d.worker.behind(by, fmt.Sprintf("%d events wait, the oldest since %s; they take %.0f%% of the backlog limit, "+
+		"and at 100%% commands that append events are refused; repair the receiver", len(waiting),
 		oldest.Format(time.RFC3339), 100*share))
 }
 
@@ -214,7 +213,7 @@ func (f *feed) cleaning() duty {
 			return 0, nil
 		}
 	}
-	return duty{fmt.Sprintf("the cleaning of the feed %q", f.name), warnDelivery, begin}
+	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
 }
 
 // needsCleaning reports whether a log has enough events to drop, or its recorded deliveries differ from the program's.

@@ -60,7 +60,7 @@ func (r *registry) addUnfedLogs() {
 	}
 	for _, u := range r.logs {
 		if !slices.ContainsFunc(r.feeds, func(f *feed) bool { return f.log(state) == u.in(state) }) {
-			r.duties = append(r.duties, duty{fmt.Sprintf("the cleaning of the Log %q", u.path), warnDelivery, u.begin})
+			r.duties = append(r.duties, duty{fmt.Sprintf("the trimming of the Log %q", u.path), warnDelivery, u.begin})
 		}
 	}
 }

@@ -31,14 +31,14 @@ Keep the file of the authority away from the members: whoever has it can pass fo
 
 func (t *tool) certCommand() *cobra.Command {
 	c := &cobra.Command{Use: "cert", GroupID: offline, Long: certHelp,
-		Short: "Make or renew the certificates of members"}
+		Short: "Create or renew the certificates of members"}
 	c.AddCommand(t.authorityCommand(), t.certificateCommand(), t.renewCommand())
 	return c
 }
 
 func (t *tool) authorityCommand() *cobra.Command {
 	return &cobra.Command{Use: "authority FILE", Args: cobra.ExactArgs(1),
-		Short: "Make an authority: a new file with its certificate and its key, for ten years",
+		Short: "Create a certificate authority: a new file with its certificate and its key, for ten years",
 		RunE: action(func(_ context.Context, args []string) error {
 			if args[0] == standardStream {
 				return failed(errors.New("the key of an authority is not printed"), "name a file")
@@ -139,7 +139,7 @@ func (t *tool) certificateCommand() *cobra.Command {
 	var n names
 	var v validity
 	c := &cobra.Command{Use: "member DIR", Args: cobra.ExactArgs(1),
-		Short: "Make the certificate of a member: tls.crt, tls.key and ca.crt in DIR",
+		Short: "Create the certificate of a member: tls.crt, tls.key and ca.crt in DIR",
 		Example: `  raftctl cert member tls/n1 --authority authority.pem --cluster bank --id n1 ` +
 			`--host n1.example.com`,
 		RunE: action(func(_ context.Context, args []string) error {
@@ -154,8 +154,7 @@ func (t *tool) certificateCommand() *cobra.Command {
 		})}
 	f := c.Flags()
 	f.StringVar(&n.cluster, "cluster", "", "Options.Cluster of the members")
-	f.StringSliceVar(&n.ids, "id", nil, "of the member; several with commas, if members share a "+
-		"certificate")
+	f.StringSliceVar(&n.ids, "id", nil, "the id of the member; several with commas, if members share a certificate")
 	f.StringSliceVar(&n.hosts, "host", nil, "the name or IP address that other members dial")
 	for _, name := range []string{"cluster", "id", "host"} {
 		_ = c.MarkFlagRequired(name)
@@ -213,7 +212,7 @@ type validity struct {
 func (v *validity) flags(c *cobra.Command) *cobra.Command {
 	c.Flags().StringVar(&v.authority, "authority", "", "the file that raftctl cert authority has "+
 		"made, or one with the key and the chain of your own")
-	c.Flags().IntVar(&v.days, "days", 90, "until it expires")
+	c.Flags().IntVar(&v.days, "days", 90, "the number of days until the certificate expires")
 	_ = c.MarkFlagRequired("authority")
 	return c
 }

@@ -172,7 +172,7 @@ func (c *clusterClient) groups(
 		}
 		if p.Next <= filter.Get("after") || len(p.Groups) == 0 || all.Total > maxHostGroups {
 			return all, failed(errors.New("the list of the groups does not end"),
-				"see that a proxy passes the parameters of the URL on")
+				"see that a proxy forwards the URL's query parameters")
 		}
 		filter.Set("after", p.Next)
 	}

@@ -93,7 +93,7 @@ func (t *tool) toBackUp(
 		}
 	}
 	if len(unlisted) > 0 {
-		fmt.Fprintf(t.messages, "warning: the directory does not list, and the backup lacks, %s\n",
+		fmt.Fprintf(t.messages, "warning: the backup lacks %s, which the directory does not list\n",
 			printable(health.Some(unlisted, len(unlisted))))
 	}
 	return groups, unlisted, nil

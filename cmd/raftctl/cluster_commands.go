@@ -37,7 +37,7 @@ func (t *tool) clusterCommands() []*cobra.Command {
 			})})
 	}
 	var except []string
-	adopt := command("adopt [ID...]", "Enter the groups of former Hosts in a cluster's directory",
+	adopt := command("adopt [ID...]", "Register the groups of former Hosts in a cluster's directory",
 		cobra.ArbitraryArgs, func(ctx context.Context, c *clusterClient, ids []string, yes bool) error {
 			return t.adopt(ctx, c, ids, items(except...), yes)
 		})
@@ -121,7 +121,7 @@ func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		err := do(c, args)
 		if errors.Is(err, errHost) && t.findCluster(c.Root().Context()) != nil {
-			return failed(errors.New("these processes are a cluster, which keeps its own members"),
+			return failed(errors.New("these processes are a cluster, which manages its own membership"),
 				"a process joins, or gives its new address, when it starts. To remove one, run "+
 					"raftctl drain ID --retire. "+clusterdir.RetireDanger)
 		}
@@ -178,7 +178,7 @@ func (t *tool) drainProcess(
 	if err := t.awaitEmpty(ctx, c, id, leaders); err != nil {
 		return &failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
 			Changed: "yes", code: exitUnknown, partly: true,
-			Next: "the cluster goes on as soon as it can; repeat the command to wait for it"}
+			Next: "the cluster continues the drain as soon as it can; repeat the command to wait for it"}
 	}
 	return t.done(string(id) + " " + goal)
 }
@@ -224,7 +224,7 @@ func (t *tool) awaitEmpty(
 		case others < v.Replicas && !leaders:
 			return fmt.Errorf("a group needs %d processes, and %d are left: start more", v.Replicas, others)
 		case left == 0:
-			line.Store(new("the directory has not confirmed that it has no vote there"))
+			line.Store(new("the directory has not confirmed that the process is no longer one of its voters"))
 		case held != "":
 			line.Store(new(fmt.Sprintf("%d %s are left; waiting: %s", left, what, held)))
 		default:

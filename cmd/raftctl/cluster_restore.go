@@ -120,11 +120,11 @@ func (r *clusterRestore) match(
 			}
 		}
 		if b.Cluster != fromCluster || b.Group != sources[0] {
-			return failed(fmt.Errorf("%s is of group %s%s", b.name, b.Group, ofCluster(b.Cluster)),
+			return failed(fmt.Errorf("%s is a backup of group %s%s", b.name, b.Group, ofCluster(b.Cluster)),
 				fmt.Sprintf("to restore it as %s here, use --from %s/%s", group, b.Cluster, b.Group))
 		}
 	case b.archive.Cluster != fromCluster:
-		return failed(fmt.Errorf("%s is of cluster %q, not of %q", b.name, b.archive.Cluster,
+		return failed(fmt.Errorf("%s is a backup of cluster %q, not of %q", b.name, b.archive.Cluster,
 			fromCluster), "to restore it here, use --from "+cmp.Or(b.archive.Cluster, "/"))
 	default:
 		sources, err = b.choose(source, items(flags.except...))
@@ -207,8 +207,7 @@ func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 	}
 	f := inContext(err)
 	f.Changed, f.code = "maybe", exitUnknown
-	f.Next = "remove the cause, and repeat the command; or give the restore up with raftctl " +
-		"delete-group " + clusterdir.StagedName(g.Name)
+	f.Next = "remove the cause, and repeat the command; or abandon the restore with raftctl delete-group " + clusterdir.StagedName(g.Name)
 	return f
 }
 

@@ -23,15 +23,15 @@ import (
 
 func (t *tool) dirCommand() *cobra.Command {
 	c := &cobra.Command{Use: "dir", GroupID: offline,
-		Short: "Look at, check, export or recover the data directory of a member that does not run",
+		Short: "Inspect, verify, export or recover the data directory of a stopped member",
 		Long: `DIR is Options.Dir of a member that does not run. Only import, and recover with --yes,
 change anything there. Run these commands as the user that runs the member.
 
 DIR may also be HostOptions.Dir of a process that runs many groups. Then status, verify, log and
 recover work on all groups, or on that of --group; export needs --group.`}
 	c.AddCommand(
-		t.inspectCommand("status DIR...", "Show whose directory it is, and how far its log goes", false),
-		t.inspectCommand("verify DIR...", "Read everything, and explain damage", true),
+		t.inspectCommand("status DIR...", "Show which member owns the directory, and the range of its log", false),
+		t.inspectCommand("verify DIR...", "Verify all data in the directory, and explain any damage", true),
 		t.logCommand(), t.exportCommand(), t.recoverCommand())
 	for _, sub := range c.Commands() {
 		sub.Flags().StringVarP(&t.group, "group", "g", "", "the `id` of one group, if DIR has many")
@@ -123,7 +123,7 @@ const startEmpty = "keep the directory elsewhere, and start this member with an 
 
 func (d *directory) explainDamage(r *datadir.Report) {
 	if err := r.LogError; err != nil {
-		costs := "this member does not start. What only its log has is lost"
+		costs := "this member does not start. Entries that exist only in its log are lost"
 		if len(d.Snapshots) > 0 {
 			costs += ", but raftctl dir export gets the state up to entry " +
 				raft.LogID(d.Snapshots[0].Last).String()
@@ -137,7 +137,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			"start the member, and look at the disk"})
 	}
 	for _, err := range r.SnapshotErrors {
-		found := damage{err.Error(), "nothing: there is another one, or the log has everything",
+		found := damage{err.Error(), "nothing: there is another snapshot, or the log has all entries",
 			"start the member, and look at the disk. The next snapshot replaces this one"}
 		if r.LacksState {
 			found.Costs = "this member can't lead or serve reads before it has the leader's snapshot"
@@ -146,7 +146,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 	}
 	if r.LacksState && len(r.SnapshotErrors) == 0 {
 		d.Damage = append(d.Damage, damage{
-			fmt.Sprintf("the log begins with entry %d, and the snapshot with what came before is missing",
+			fmt.Sprintf("the log begins with entry %d, and the snapshot that covers the earlier entries is missing",
 				r.First), "this member can't lead or serve reads before it has the leader's snapshot",
 			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"})
 	}
@@ -242,7 +242,7 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 func (t *tool) exportCommand() *cobra.Command {
 	var diverged bool
 	c := &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
-		Short: "Write the newest sound snapshot to a new file, as a backup",
+		Short: "Write the newest intact snapshot to a new file, as a backup",
 		Long: `What was applied after that snapshot is missing in the backup. If the member can be started,
 use raftctl backup. - as FILE is the standard output.`,
 		RunE: action(func(_ context.Context, args []string) error {
@@ -255,7 +255,7 @@ use raftctl backup. - as FILE is the standard output.`,
 					"export from a full member")
 			}
 			if len(d.Snapshots) == 0 {
-				return &failure{Text: args[0] + " has no sound snapshot", Changed: "no", code: exitDamage,
+				return &failure{Text: args[0] + " has no intact snapshot", Changed: "no", code: exitDamage,
 					Next: "start the member and use raftctl backup, or export from another member"}
 			}
 			if d.diverged() && !diverged {
@@ -292,7 +292,7 @@ func (t *tool) importCommand() *cobra.Command {
 	var id, group, cluster string
 	var voters, learners []string
 	c := &cobra.Command{Use: "import DIR FILE", Args: cobra.ExactArgs(2),
-		Short: "Make the directory of a member of a new group from a backup",
+		Short: "Create the data directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
 new group: with the same backup and the same --voter, --learner and --hold everywhere, and its own --id.
 FILE may be compressed with gzip. - is the standard input. Add a witness afterwards, with
@@ -348,7 +348,7 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 		})}
 	holdFlag(c, &t.hold)
 	f := c.Flags()
-	f.StringVar(&id, "id", "", "of the member that will use the directory")
+	f.StringVar(&id, "id", "", "the id of the member that will use the directory")
 	f.StringVar(&group, "group", "", "name of the new group (default: as in the backup)")
 	f.StringVar(&cluster, "cluster", "", "name of the new cluster (default: as in the backup)")
 	f.StringArrayVar(&voters, "voter", nil, "a voter of the new group, as `ID=HOST:PORT`")

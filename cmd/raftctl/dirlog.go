@@ -64,7 +64,7 @@ object a line, with the data of entries in base64.`,
 			return nil
 		})}
 	c.Flags().Uint64Var(&from, "from", 0, "show only records about entries from this index on")
-	c.Flags().Uint64Var(&to, "to", 0, "likewise, up to this index")
+	c.Flags().Uint64Var(&to, "to", 0, "show only records about entries up to this index")
 	return c
 }
 
@@ -106,8 +106,7 @@ func explain(r *logmanager.Record) string {
 	case logmanager.RecordHardState:
 		return explainHardState(&r.HardState)
 	case logmanager.RecordTruncate:
-		return fmt.Sprintf("truncation: entry %d and all after it are removed, because a leader has "+
-			"others", r.At.Index)
+		return fmt.Sprintf("truncation: entry %d and all after it are removed, because a leader has conflicting entries", r.At.Index)
 	case logmanager.RecordReset:
 		return fmt.Sprintf("reset: all entries are removed; a snapshot covers everything up to %v", r.At)
 	case logmanager.RecordGroup:
@@ -115,7 +114,7 @@ func explain(r *logmanager.Record) string {
 	case logmanager.RecordRemove:
 		return "the group was removed from this process"
 	case logmanager.RecordMove:
-		return fmt.Sprintf("a copy of the log up to %v is complete, so older files can go", r.At)
+		return fmt.Sprintf("a copy of the log up to %v is complete, so older files can be deleted", r.At)
 	case logmanager.RecordLost:
 		return "the log of the group is damaged: see raftctl dir verify"
 	case logmanager.RecordState:
@@ -174,7 +173,7 @@ func explainChunk(data []byte) string {
 	case c.Number == message.RestorePadding:
 		return "padding up to the index of a backup"
 	case c.Abandon:
-		return "a restore is given up: the state stays as it is"
+		return "a restore is abandoned: the state stays as it is"
 	case c.Last:
 		return fmt.Sprintf("last piece %d of a backup, which replaces the state", c.Number)
 	}

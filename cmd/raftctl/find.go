@@ -102,9 +102,9 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	case local && address.IsLoopback(host):
 		return nil
 	case !strings.EqualFold(u.Hostname(), host):
-		return fmt.Errorf("leads to %s, and not to the host of its address", u.Hostname())
+		return fmt.Errorf("points to %s, and not to the host of its address", u.Hostname())
 	case u.Scheme == "http" && (secret || source.Scheme == "https"):
-		return errors.New("leads to plain HTTP")
+		return errors.New("points to plain HTTP")
 	}
 	return nil
 }

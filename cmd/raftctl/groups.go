@@ -64,7 +64,7 @@ func (g *hostedGroup) listed() listedGroup {
 
 func (t *tool) groupsCommand() *cobra.Command {
 	var filter groupFilter
-	c := &cobra.Command{Use: "groups", Short: "List the groups of processes that run many",
+	c := &cobra.Command{Use: "groups", Short: "List the groups of processes that run many groups",
 		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
 No sleeping group is woken. raftctl members --group ID has the details of one.`,
 		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},

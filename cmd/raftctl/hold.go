@@ -42,7 +42,7 @@ func (c *client) heldNote() string {
 func (t *tool) releaseCommand() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{Use: "release", Args: cobra.NoArgs,
-		Short: "Let a group act that was imported or restored with --hold",
+		Short: "Start the alarms, deliveries and background work of a group imported or restored with --hold",
 		Long: `A held group serves commands and queries, but rings no alarm, delivers no event and runs no
 background work. After this command, all that has become due since the backup happens at once.
 

@@ -70,7 +70,7 @@ func getJSONWithin[T any](
 		err = json.Unmarshal([]byte(oneLine.Replace(string(raw))), &answer)
 	}
 	if err != nil {
-		err = failed(fmt.Errorf("the answer of %s is not a Host's: %w", addr, err), checkAddress)
+		err = failed(fmt.Errorf("the answer of %s is not the status of a Host: %w", addr, err), checkAddress)
 	}
 	return answer, err
 }
@@ -104,7 +104,7 @@ func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
 		}
 		if p.Next <= after || len(p.Groups) == 0 || len(h.replicas) > maxHostGroups {
 			return nil, failed(fmt.Errorf("the list of the groups of %s does not end", addr),
-				"see that a proxy passes the parameters of the URL on")
+				"see that a proxy forwards the URL's query parameters")
 		}
 		after = p.Next
 	}
@@ -116,7 +116,7 @@ func oneCluster(hosts []*host) (distinct []*host, err error) {
 	for _, h := range hosts {
 		switch i := slices.IndexFunc(distinct, func(d *host) bool { return d.ID == h.ID }); {
 		case h.Cluster != hosts[0].Cluster:
-			return distinct, fmt.Errorf("%s is of cluster %q, but %s of cluster %q", h.addr, h.Cluster,
+			return distinct, fmt.Errorf("%s belongs to cluster %q, but %s to cluster %q", h.addr, h.Cluster,
 				hosts[0].addr, hosts[0].Cluster)
 		case i < 0:
 			distinct = append(distinct, h)

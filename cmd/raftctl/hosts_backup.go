@@ -23,7 +23,7 @@ import (
 
 func exceptFlag(c *cobra.Command, except *[]string) {
 	c.Flags().StringArrayVar(except, "except", nil,
-		"of many groups, leave out the one with this `id`; several with commas")
+		"if there are many groups, leave out the group with this `id`; several with commas")
 }
 
 // without returns the groups that --except does not name.
@@ -188,7 +188,7 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		return err
 	}
 	if own := v.hosts[0].Cluster; own != b.archive.Cluster {
-		return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
+		return failed(fmt.Errorf("%s is a backup of cluster %q, but the processes belong to cluster %q", b.name,
 			b.archive.Cluster, own), "use a backup of this cluster")
 	}
 	clients, err := t.clientsOf(v, groups)

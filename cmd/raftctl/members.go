@@ -68,7 +68,7 @@ how it is: the leader alone knows only how far the others are.`,
 			}
 			return t.watch(ctx, interval)
 		})}
-	c.Flags().DurationVar(&interval, "interval", time.Second, "between two looks")
+	c.Flags().DurationVar(&interval, "interval", time.Second, "the time between refreshes")
 	return c
 }
 

@@ -16,8 +16,8 @@ func (t *tool) onlineCommands() []*cobra.Command {
 	all := []*cobra.Command{
 		t.membersCommand(), t.topCommand(),
 		t.editsMembers(t.addCommand()), t.editsMembers(t.removeCommand()),
-		t.changeCommand("promote ID...", "Make learners voters", "promote"),
-		t.changeCommand("demote ID...", "Make voters learners", "demote"),
+		t.changeCommand("promote ID...", "Promote learners to voters", "promote"),
+		t.changeCommand("demote ID...", "Demote voters to learners", "demote"),
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
 		t.releaseCommand(), t.verifyCommand(), t.groupsCommand(),
@@ -89,14 +89,14 @@ one among its voters, beside two full voters or more, so replace it with --remov
 			return t.changeMembers(ctx, change)
 		})}
 	c.Flags().BoolVar(&learner, "learner", false, "without a vote")
-	c.Flags().BoolVar(&witness, "witness", false, "as a witness, which keeps the log and no state")
-	c.Flags().StringArrayVar(&removed, "remove", nil, "the `id` of a member that leaves")
+	c.Flags().BoolVar(&witness, "witness", false, "add the member as a witness, which keeps the log and no state")
+	c.Flags().StringArrayVar(&removed, "remove", nil, "the `id` of a member to remove in the same change")
 	return t.limited(c)
 }
 
 // yesFlag adds the flag without which a command only says what it would do.
 func yesFlag(c *cobra.Command, yes *bool) *cobra.Command {
-	c.Flags().BoolVar(yes, "yes", false, "do it; without this flag, say what would happen")
+	c.Flags().BoolVar(yes, "yes", false, "make the change; without this flag, only print what would happen")
 	return c
 }
 
@@ -139,7 +139,7 @@ func (t *tool) removeCommand() *cobra.Command {
 
 func (t *tool) transferCommand() *cobra.Command {
 	return t.limited(&cobra.Command{Use: "transfer [ID]", Args: cobra.MaximumNArgs(1),
-		Short: "Hand leadership to a voter; without an id to the best one",
+		Short: "Transfer leadership to a voter, by default to the most suitable one",
 		RunE: action(func(ctx context.Context, args []string) error {
 			r, to := request{path: "/transfer", parameters: url.Values{}}, ""
 			if len(args) > 0 {

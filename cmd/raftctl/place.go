@@ -56,7 +56,7 @@ names its address; in a cluster, until undrain or until it starts with an empty 
 In a cluster, retire a silent process only if it has stopped. If it is only cut off, it may go on
 acknowledging writes for a group that you delete or restore, which the cluster will never serve.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
-	c.Flags().BoolVar(&retire, "retire", false, "for good: this process never takes replicas again")
+	c.Flags().BoolVar(&retire, "retire", false, "drain permanently: this process never takes replicas again")
 	c.MarkFlagsMutuallyExclusive("leaders", "retire")
 	inCluster := func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
 		return t.drainProcess(ctx, c, raft.PeerID(args[0]), leaders, retire, yes)
@@ -87,7 +87,7 @@ last.` + placementHelp}
 func (t *tool) replicateCommand() *cobra.Command {
 	var voters int
 	c := &cobra.Command{Use: "replicate VOTERS",
-		Short: "Add voters to all groups of Hosts that have fewer",
+		Short: "Add voters to every group of Hosts that has fewer than the given number",
 		Long:  "Use it after dir recover, or to go from three voters to five." + placementHelp,
 		Args: func(_ *cobra.Command, args []string) (err error) {
 			if voters, err = strconv.Atoi(strings.Join(args, " ")); err != nil {
@@ -110,7 +110,7 @@ down or not named. The name can be used again, for a new and empty group.
 It refuses a group with events that are not delivered, unless you add --discard-events. A cluster
 first gives the deliveries a minute to finish.` + placementHelp}
 	var discard bool
-	c.Flags().BoolVar(&discard, "discard-events", false, "lose the events that the group has not delivered yet")
+	c.Flags().BoolVar(&discard, "discard-events", false, "discard the events that the group has not delivered yet")
 	return t.placing(c,
 		func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
 			return t.deleteNamed(ctx, c, args, discard, yes)

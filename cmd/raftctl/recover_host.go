@@ -95,7 +95,7 @@ func (r *hostRecovery) read(dir string) error {
 	}
 	for _, other := range r.hosts {
 		if other.Cluster != h.Cluster || other.ID == h.ID {
-			return failed(fmt.Errorf("%s is of process %s%s, and %s of process %s%s", dir, h.ID,
+			return failed(fmt.Errorf("%s belongs to process %s%s, but %s to process %s%s", dir, h.ID,
 				ofCluster(h.Cluster), other.Dir, other.ID, ofCluster(other.Cluster)),
 				"name one directory for each surviving process of one cluster")
 		}

@@ -57,7 +57,7 @@ func call[T any](
 	}
 	defer body.Close()
 	if raw, err = readJSON(body, &answer); err != nil {
-		err = r.unconfirmed(fmt.Errorf("the answer is incomplete, or not a member's: %w", err))
+		err = r.unconfirmed(fmt.Errorf("the answer is incomplete, or is not from a member: %w", err))
 	} else if !confirms(answer) {
 		err = r.unconfirmed(fmt.Errorf("the answer does not confirm the request: %.200s", raw))
 	}

@@ -219,8 +219,8 @@ func (s *snapshotStore) Close() error {
 // Create begins a snapshot of this member's own state.
 func (s *snapshotStore) Create(meta jraft.SnapshotMeta) (snapshot.Writer, error) {
 	if ahead := s.state.ahead.Load(); uint64(meta.Last.Index) < ahead {
-		return nil, fmt.Errorf("%w: the state machine has the entries up to %d, and the member has yet "+
-			"to get there; try again later", jraft.ErrBusy, ahead)
+		return nil, fmt.Errorf("%w: the state machine has the entries up to %d, and the member has not reached that index yet; "+
+			"try again later", jraft.ErrBusy, ahead)
 	}
 	defer metrics.since(time.Now(), "snapshot", "create")
 	w, err := s.create(meta)

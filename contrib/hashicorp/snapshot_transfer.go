@@ -236,7 +236,7 @@ func (in *installation) write(reply []byte) error {
 		head.Offset, data = 0, data[-head.Offset:]
 	}
 	if head.Offset != in.Bytes() || int64(len(data)) != min(chunkBytes, head.Total-head.Offset) {
-		return fmt.Errorf("%w: not the chunk at offset %d of the snapshot", jraft.ErrCorrupt, in.Bytes())
+		return fmt.Errorf("%w: the reply is not the chunk at offset %d of the snapshot", jraft.ErrCorrupt, in.Bytes())
 	}
 	if in.writer == nil {
 		in.meta.Time, _ = jraft.DecodeTime(head.Time)

@@ -66,15 +66,15 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	describe(lastBackup, "When a good backup was last reported to the member, in Unix time; 0 if none was.")
 	describe(problem, "Whether the member has the problem (1) or not (0).", "problem")
 	describe(failedCommands, "Commands that ended with an error, by cause.", "cause")
-	describe(followerLag, "Entries that a follower does not have yet. Only the leader knows.",
+	describe(followerLag, "Entries that a follower does not have yet. Only the leader reports this metric.",
 		"follower")
-	describe(followerSilence, "Time since the last answer of a follower. Only the leader knows.",
+	describe(followerSilence, "Time since the last answer of a follower. Only the leader reports this metric.",
 		"follower")
-	describe(witnessBytes, "Entries that the witness keeps for a full voter. The leader knows too.")
+	describe(witnessBytes, "Entries that the witness keeps for a full voter. The leader also reports this metric.")
 	describe(witnessLimit, "How much the witness may keep before the group refuses commands.")
 	describe(healthy, "Whether the health check passes (1) or not (0). On a leader, it covers the whole group.")
-	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
-	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
+	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader reports this metric.")
+	describe(spareVoters, "How many more voters may fail. Only the leader reports this metric.")
 	describe(finding, "1 for each problem and warning in the member's health report.", "member", "kind")
 	return d
 }
@@ -119,7 +119,7 @@ var values = []struct {
 	{"jraft_applied_index", "The newest entry that the state machine has applied.",
 		prometheus.GaugeValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return float64(s.Applied) }},
-	{"jraft_snapshot_index", "The last entry that the newest snapshot covers; 0: there is none.",
+	{"jraft_snapshot_index", "The last entry that the newest snapshot covers, or 0 if there is no snapshot.",
 		prometheus.GaugeValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return float64(s.Snapshot.Last.Index) }},
 	{"jraft_snapshot_bytes", "The size of the newest snapshot.", prometheus.GaugeValue,
@@ -136,7 +136,7 @@ var values = []struct {
 	{"jraft_elections_total", "Elections in which the member was a candidate.",
 		prometheus.CounterValue,
 		func(_ *node.Status, m *node.Metrics) float64 { return float64(m.Elections) }},
-	{"jraft_leader_changes_total", "Leaders that the member has followed or was, one for each term.",
+	{"jraft_leader_changes_total", "Leaders that the member has known, including itself, counted once for each term.",
 		prometheus.CounterValue,
 		func(_ *node.Status, m *node.Metrics) float64 { return float64(m.LeaderChanges) }},
 	{"jraft_applied_bytes_total", "Size of the entries that were applied.", prometheus.CounterValue,

@@ -90,7 +90,7 @@ func copyFile(w io.Writer, read source, name string, count int64) error {
 			return nil
 		}
 		if len(b) == 0 {
-			return fmt.Errorf("%s: %w at byte %d, and it says that there is more", name, io.ErrNoProgress,
+			return fmt.Errorf("%s: %w at byte %d, although the peer reports more data", name, io.ErrNoProgress,
 				offset)
 		}
 		offset += int64(len(b))
@@ -219,8 +219,7 @@ func (d *depot) offer(last raft.LogID) (reader int64, err error) {
 // describe encodes the table of the snapshot's files into o.table.
 func (o *offer) describe() error {
 	if n, err := io.ReadFull(o.snap, make([]byte, 1)); n > 0 {
-		return errors.New("the state machine has written a stream, which sofa-jraft does not have: " +
-			"write files, with AddFile")
+		return errors.New("the state machine has written a stream, which sofa-jraft does not support: write files, with AddFile")
 	} else if !errors.Is(err, io.EOF) {
 		return err
 	}

@@ -115,7 +115,7 @@ func (t *Transport) getFile(m *wire.Method, r *wire.GetFileRequest) wire.Message
 		}
 		return &wire.GetFileResponse{EOF: eof, Data: b, Read: &size}
 	}
-	return m.Refuse(wire.NotFound, fmt.Sprintf("there is no reader %d", r.Reader))
+	return m.Refuse(wire.NotFound, fmt.Sprintf("there is no snapshot reader %d", r.Reader))
 }
 
 // Call implements [transport.Transport]. Snapshot requests are served locally, because the transport has already

@@ -89,7 +89,7 @@ func runDemo(ctx context.Context, args []string) error {
 	flags.DurationVar(&o.Duration, "duration", 0, "`time` of writing (default 5s, and 3s a kill)")
 	flags.BoolVar(&o.Reconfigure, "reconfigure", false, "add, replace and remove members under load")
 	flags.BoolVar(&o.TLS, "tls", false,
-		"members prove who they are by certificates, made for this run")
+		"authenticate members with TLS certificates that are created for this run")
 	flags.BoolVar(&o.Serve, "serve", false, "keep the members running at the end")
 	flags.BoolVar(&o.UI, "ui", false,
 		"serve a page that shows the group, with buttons that kill, pause and cut off members")
@@ -114,7 +114,7 @@ func runDemo(ctx context.Context, args []string) error {
 func runClient(ctx context.Context, command string, args []string) error {
 	flags := flag.NewFlagSet("counter "+command, flag.ExitOnError)
 	http := flags.String("http", defaultHTTP, "`addresses` where members serve clients")
-	delta := flags.Int64("delta", 1, "what add adds")
+	delta := flags.Int64("delta", 1, "the amount that the add command adds to the counter")
 	learner := flags.Bool("learner", false, "add-member adds a member that has no vote")
 	from := flags.String("from", "", "ask the member with this `id`")
 	rest := parse(flags, args)

@@ -29,7 +29,7 @@ func runNode(ctx context.Context, args []string) error {
 	peers := flags.String("peers", defaultPeers, "the first `members`, the same list on all of them")
 	join := flags.Bool("join", false, "the group exists already: wait to be added to it")
 	secure := flags.Bool("tls", false,
-		"members prove who they are; certificates are made in the directory tls beside --dir")
+		"authenticate members with TLS; certificates are created in the directory tls beside --dir")
 	child := flags.Bool("child", false, "stop when stdin is closed (used by the demonstration)")
 	flags.Func("http", "`id=host:port,...` where members serve clients, if not 1000 above their port",
 		func(list string) (err error) {

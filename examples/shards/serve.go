@@ -42,7 +42,7 @@ func serve(ctx context.Context, args []string) (err error) {
 	id := flags.String("id", "", "`name` of this process in the layout")
 	dir := flags.String("dir", "data", "`directory` for the log and snapshots of all its shards")
 	flags.StringVar(&s.layoutFile, "layout", "layout.json", "`file` that lists the processes")
-	bootstrap := flags.Bool("bootstrap", false, "found the shards: for the cluster's first start only")
+	bootstrap := flags.Bool("bootstrap", false, "bootstrap the shards: for the cluster's first start only")
 	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
 	attached := flags.Bool("attached", false, "stop when the standard input is closed")
 	_ = flags.Parse(args)

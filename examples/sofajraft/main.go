@@ -128,7 +128,7 @@ func await(what string, step func() bool) error {
 	defer again.Stop()
 	for began := time.Now(); !step(); <-again.C {
 		if time.Since(began) > patience {
-			return fmt.Errorf("not within %v: %s", patience, what)
+			return fmt.Errorf("timed out after %v waiting until %s", patience, what)
 		}
 	}
 	return nil

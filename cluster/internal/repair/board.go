@@ -44,13 +44,13 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 
 	for _, id := range d.Dead {
 		if !slices.Contains(before.Dead, id) {
-			m.Logger.Warn("cluster: a process has stayed silent, and is taken for dead",
+			m.Logger.Warn("cluster: a process has stayed silent, and is considered dead",
 				"process", string(id), "for", m.DeadAfter)
 		}
 	}
 	for _, id := range d.Crashing {
 		if !slices.Contains(before.Crashing, id) {
-			m.Logger.Warn("cluster: a process keeps crashing, and is to lose its replicas",
+			m.Logger.Warn("cluster: a process keeps crashing, so its replicas will be moved",
 				"process", string(id), "for", m.DeadAfter)
 		}
 	}
@@ -84,9 +84,9 @@ func (r *round) publishResult(plan balance.Plan, failure error) {
 	b.mu.Unlock()
 	switch {
 	case failure != nil && obstacle != before:
-		r.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
+		r.Logger.Warn("cluster: repair failed, and will be retried", "error", failure)
 	case stuck > 0 && stuck != stuckBefore:
-		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck, "first", obstacle)
+		r.Logger.Warn("cluster: some groups can't be repaired now", "groups", stuck, "first", obstacle)
 	}
 }
 

@@ -69,7 +69,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 	partition := suspectPartition(processes, p.SteadyAfter)
 	switch d.Partitioned = partition != ""; {
 	case paused:
-		d.Waiting = "mending is paused"
+		d.Waiting = "repair is paused"
 	case d.Partitioned:
 		d.Waiting = partition + ", which may be a network partition, so nothing is moved; start the " +
 			"silent processes, or drain those that are gone for good"
@@ -79,7 +79,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			list(silent), p.DeadAfter)
 	case len(unsteady) > 0:
 		d.Repair = true
-		d.Waiting = fmt.Sprintf("nothing is evened out until every process has answered for %v; waiting for %s",
+		d.Waiting = fmt.Sprintf("nothing is rebalanced until every process has answered for %v; waiting for %s",
 			p.SteadyAfter, list(unsteady))
 	default:
 		d.Repair, d.Even = true, true

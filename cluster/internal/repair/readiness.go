@@ -141,7 +141,7 @@ var (
 		"recover the group or delete it: to replace more processes could destroy its last copy")
 
 	errUnjoined = errors.New("this process has not joined the cluster yet")
-	errNoLeader = errors.New("this process does not keep up with the directory, which others do")
+	errNoLeader = errors.New("this process lags behind the directory, while other processes are up to date")
 	errCutOff   = errors.New("this process reaches neither the directory nor half of the processes")
 	errFewVotes = errors.New("the directory lacks a voter, and this process may have to take its " +
 		"place; see raftctl members")

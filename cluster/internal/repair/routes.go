@@ -58,7 +58,7 @@ func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	}
 	for some := range slices.Chunk(all, assignmentsPerCommand) {
 		if err := m.Propose(ctx, directory.Command{Assign: some}); err != nil {
-			return fmt.Errorf("record where %s is: %w", some[0].ID, err)
+			return fmt.Errorf("record the members of group %s in the directory: %w", some[0].ID, err)
 		}
 	}
 	return nil

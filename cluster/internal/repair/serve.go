@@ -50,7 +50,7 @@ func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil
 	}
-	return fmt.Errorf("%w: the directory was recovered, and process %s is no member of it",
+	return fmt.Errorf("%w: the directory was recovered, and process %s is not a member of it",
 		raft.ErrNotAllowed, from)
 }
 

@@ -90,7 +90,7 @@ func callError(to raft.Peer, outcome, cause error) error {
 // Silent reports whether [Endpoint.Trouble] returns an error for a peer.
 func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != nil }
 
-var errOneWay = errors.New("it can't reach this process")
+var errOneWay = errors.New("the peer can't reach this process")
 
 // Trouble returns an error if the last attempt on the direct link to a peer failed, or if the peer can't send its
 // replies. It does not block, but retries in the background, so that a later result is up to date.
@@ -166,7 +166,7 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 	}
 	q := l.queue(service, true)
 	if q.calls >= maxCalls {
-		return nil, fmt.Errorf("%w: %d requests wait for it", raft.ErrBusy, q.calls)
+		return nil, fmt.Errorf("%w: %d requests are queued for the peer", raft.ErrBusy, q.calls)
 	}
 	q.calls++
 	e.lastID++
@@ -225,7 +225,7 @@ func (e *Endpoint) takeReply(from raft.PeerID, f *frame) {
 	}
 }
 
-var errForgotten = errors.New("it has restarted, or can't reach this process")
+var errForgotten = errors.New("the peer has restarted, or can't reach this process")
 
 // takeAck handles a frame of an acknowledgement.
 func (e *Endpoint) takeAck(from raft.PeerID, f *frame) {

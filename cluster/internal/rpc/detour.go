@@ -123,7 +123,7 @@ func (e *Endpoint) tryDetour(ctx context.Context, via, peer raft.Peer) *detour {
 
 func unanswered(err error) bool { return errors.Is(err, ErrNotServed) || errors.Is(err, ErrNoAnswer) }
 
-var errLegacyDetour = errors.New("it answers only through processes of an earlier release: upgrade them")
+var errLegacyDetour = errors.New("the peer answers only through processes of an earlier release: upgrade them")
 
 // callThrough makes one attempt on a detour, and discards the detour if it no longer works.
 func (e *Endpoint) callThrough(
@@ -188,7 +188,7 @@ func (e *Endpoint) mayForward(from raft.PeerID, service string) error {
 	switch s := e.services[service]; {
 	case service == PingService:
 	case s == nil, service == forwardService:
-		return fmt.Errorf("it does not forward requests for the service %.64q", service)
+		return fmt.Errorf("the peer does not forward requests for the service %.64q", service)
 	case s.Allow != nil:
 		return s.Allow(from)
 	}

@@ -102,7 +102,7 @@ func (e *Endpoint) link(to raft.Peer) (*link, error) {
 	case e.ctx.Err() != nil:
 		return nil, raft.ErrStopped
 	case l == nil && len(e.links) >= maxLinks:
-		return nil, fmt.Errorf("%w: this process talks to %d others", raft.ErrBusy, maxLinks)
+		return nil, fmt.Errorf("%w: this process already has links to %d peers", raft.ErrBusy, maxLinks)
 	case l == nil:
 		l = &link{e: e, peer: to, flights: map[*flight]bool{}, stamp: stamp{link: rand.Uint64()}}
 		e.links[to] = l
@@ -177,7 +177,7 @@ func (l *link) tick() {
 	now := l.e.now
 	for f := range l.flights {
 		if now-max(f.sentAt, l.provenAt) > patienceTicks || now-f.sentAt > lostTicks {
-			l.fail(fmt.Errorf("%w: it has not answered for %v", transport.ErrUnreachable,
+			l.fail(fmt.Errorf("%w: the peer has not answered for %v", transport.ErrUnreachable,
 				l.e.opts.Patience))
 			return
 		}
@@ -355,7 +355,7 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 	if err != nil {
 		absent := errors.Is(err, transport.ErrNoMember)
 		if absent {
-			err = fmt.Errorf("it takes no requests: it is starting or stopping, is not part of a "+
+			err = fmt.Errorf("the peer accepts no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
 		// These errors prove that the batch was not served only if the peer has announced that it is stopping.

@@ -48,7 +48,7 @@ func (e *Endpoint) admit(from raft.PeerID, name []byte, bytes int) (*service, er
 	case e.closing:
 		return nil, raft.ErrStopped
 	case s == nil:
-		return nil, fmt.Errorf("%w: it has no service %.64q: it is starting, or runs an earlier release",
+		return nil, fmt.Errorf("%w: the peer has no service %.64q: it is starting, or runs an earlier release",
 			errors.ErrUnsupported, name)
 	case s.Allow != nil:
 		if err := s.Allow(from); err != nil {

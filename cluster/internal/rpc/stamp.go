@@ -70,7 +70,7 @@ func (s *stamps) tick() {
 }
 
 var (
-	errRepeated = errors.New("the batch was taken before, or its sender has given it up")
+	errRepeated = errors.New("the batch was already received, or its sender has abandoned it")
 	errStale    = errors.New("the token of the batch has expired")
 )
 

@@ -130,7 +130,7 @@ func (c *Counter) Restore(r fsm.SnapshotReader) error {
 		return err
 	}
 	if len(b) < headBytes || len(b) != headBytes+16*int(binary.BigEndian.Uint32(b[24:])) {
-		return fmt.Errorf("a snapshot of %d bytes", len(b))
+		return fmt.Errorf("the snapshot has an unexpected size of %d bytes", len(b))
 	}
 	number := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	c.mu.Lock()

@@ -193,7 +193,7 @@ func await(ctx context.Context, what string, condition func() bool) error {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-timeout:
-			return errors.New("waited 20 s in vain " + what)
+			return errors.New("timed out after 20 s waiting " + what)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

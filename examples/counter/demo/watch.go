@@ -259,7 +259,7 @@ func (w *watcher) do(what, id string) error {
 	}
 	p := w.cluster.members[i]
 	if dead := p.state() == killed; dead != (what == "restart") {
-		return fmt.Errorf("can't %s %s: see what it does now", what, id)
+		return fmt.Errorf("can't %s %s in its current state", what, id)
 	}
 	switch what {
 	case "kill":

@@ -263,7 +263,7 @@ var (
 	errRetired   = errors.New("the target is retired")
 	errCrashing  = errors.New("the target keeps crashing")
 	errTooOld    = errors.New("the target's program is older than the group's version: upgrade it")
-	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
+	errFull      = errors.New("the target has reached HostOptions.MaxGroups")
 	errZone      = errors.New("the move would put more of the voters into one zone")
 	errNoZone    = errors.New("the zone of another voter is not known: name the addresses of all " +
 		"processes")
@@ -294,7 +294,7 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 // down does not reduce the number of failures that the group tolerates.
 func (g *Group) CheckRemove(id raft.PeerID) error {
 	if !g.Down(id) {
-		return errors.New("the leader hears it")
+		return errors.New("the leader is still in contact with the member")
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 		}
 	}
 	text := "no process can take the replica (" +
-		cmp.Or(strings.Join(reasons, "; "), "each is a member already") + "). Add a process"
+		cmp.Or(strings.Join(reasons, "; "), "every process is a member already") + "). Add a process"
 	switch {
 	case p.inCluster && slices.Contains(seen, errZone):
 		text += " to the zone of " + string(from)

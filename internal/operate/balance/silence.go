@@ -40,7 +40,7 @@ func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {
 		return nil
 	}
-	return fmt.Errorf("silent processes may be a majority of %s, and go on with it: %s", id,
+	return fmt.Errorf("silent processes may be a majority of %s, and keep the group running: %s", id,
 		silentAddressesAdvice(silent))
 }
 

@@ -53,7 +53,7 @@ const noRecovery = "0-0"
 // ErrOtherSide describes a replica that a forced recovery has separated from its group. Only an operator may delete or
 // overwrite it.
 var ErrOtherSide = errors.New("a replica from the other side of a recovery, which may have " +
-	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To give those up, stop that " +
+	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To discard those writes, stop that " +
 	"process and empty its directory, or call Host.Remove there")
 
 var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)

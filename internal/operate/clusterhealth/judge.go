@@ -166,7 +166,7 @@ func (j *viewBuilder) judgeDirectory() {
 		j.problem("", kindDirectory, "this process has no directory yet: %s", j.starting)
 	case !j.quorum:
 		j.problem("", kindDirectory, "the directory has no quorum, or %s does not reach it. Groups "+
-			"keep serving, but none is created, deleted or repaired, and this verdict rests on the last "+
+			"keep serving, but none is created, deleted or repaired, and this report is based on the last "+
 			"copy of the directory that %[1]s has. Start a majority of its voters %v", j.id, g.Voters)
 	case j.unjoined:
 		j.problem(j.id, kindDirectory, "is not in the directory: see its log if that lasts")
@@ -191,7 +191,7 @@ func (j *viewBuilder) judgeProcesses() {
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
 			j.warn(p.ID, kindSettings, "has Replicas (--voters) %d, and %s has %d: give all processes "+
-				"the same, because all groups grow to that of the directory's leader", r.Replicas, j.id,
+				"the same value, because all groups grow to the value of the directory's leader", r.Replicas, j.id,
 				j.Replicas)
 		}
 		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)

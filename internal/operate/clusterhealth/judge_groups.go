@@ -54,7 +54,7 @@ func (j *viewBuilder) judgeRestores() {
 			returned[g.Name] = true
 		}
 	}
-	giveUp := "give the restore up with raftctl delete-group " + directory.StagedName("NAME")
+	giveUp := "abandon the restore with raftctl delete-group " + directory.StagedName("NAME")
 	for i := range j.Groups {
 		g := &j.Groups[i]
 		name, text := directory.RealName(g.Name), ""

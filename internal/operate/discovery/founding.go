@@ -97,7 +97,7 @@ func (t *attempt) grantedBy(c *Card) bool {
 
 // prepare picks a new ballot once the wait is over. It saves the ballot first, so that no ballot is used twice.
 func (a *Agent) prepare(votes []Card) (bool, error) {
-	a.waiting = "enough machines are there: they found the group unless an existing one speaks up"
+	a.waiting = "enough machines have answered: they bootstrap the group unless they discover an existing one"
 	if a.attempt.wait--; a.attempt.wait >= 0 {
 		return false, nil
 	}

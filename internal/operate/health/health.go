@@ -192,7 +192,7 @@ func (j *judge) whyNoCommit() string {
 	stores := func(id raft.PeerID) bool { return !slices.Contains(j.notStoring, id) }
 	switch {
 	case s.Witness.Limit > 0:
-		return "the leader is a witness, which hands over once a full voter is up to date. If this " +
+		return "the leader is a witness, which transfers leadership once a full voter is up to date. If this " +
 			"lasts, start the other full voters"
 	case s.DiskFull:
 		return "the leader's disk is full"

@@ -13,7 +13,7 @@ import (
 // WhyBacklogged explains [core.Status].Backlogged.
 const WhyBacklogged = "this member takes no commands, because its part of the Host's log has " +
 	"reached its bound, Options.Snapshot.CatchUpBytes: its state machine does not apply the " +
-	"entries, or does not save a snapshot. Look at it, or move this replica"
+	"entries, or does not save a snapshot. Check the state machine, or move this replica"
 
 // judgeSelf finds the problems that a member sees in itself, in any role.
 func (j *judge) judgeSelf() {
@@ -30,7 +30,7 @@ func (j *judge) judgeSelf() {
 		j.problem(j.ID, Mismatched, "%s", why)
 	}
 	if s.GivenUp {
-		j.problem(j.ID, NoLeader, "this member takes no part in the group any longer")
+		j.problem(j.ID, NoLeader, "this member no longer participates in the group")
 		return
 	}
 	add(s.Removed, Removed, "this member was removed from the group: stop it, or add it again")
@@ -136,7 +136,7 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 	case p.Misfit && p.Hindrance != "":
 		j.problem(p.ID, WrongKind, "%s", p.Hindrance)
 	case p.DiskFull && seen.HostHasRoom:
-		j.problem(p.ID, DiskFull, "takes no commands although its Host has room: ask it why")
+		j.problem(p.ID, DiskFull, "takes no commands although its Host has room: check its status for the reason")
 	case p.DiskFull:
 		j.problem(p.ID, DiskFull, "the disk is full: make room")
 	case p.Snapshot.Last.Index > 0 && p.Hindrance != "":

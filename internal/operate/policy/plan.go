@@ -276,7 +276,7 @@ func (p *planner) waiting() string {
 		switch {
 		case p.gone(m) && !isWitness(m) && len(filter(p.candidates, isWitness)) > 0:
 			return fmt.Sprintf("voter %s needs a full member to replace it, not a witness: start one, or "+
-				"do with one copy of the state less, and remove %s yourself", m.ID, m.ID)
+				"accept one fewer copy of the state, and remove %s yourself", m.ID, m.ID)
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
 		case m.Leaving:

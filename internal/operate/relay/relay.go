@@ -39,7 +39,7 @@ type Request struct {
 // ErrNotSent means that a [Call], or a whole request, has surely not reached its process.
 var ErrNotSent = errors.New("the request was not delivered")
 
-var errAborted = errors.New("the process has broken off its response")
+var errAborted = errors.New("the process has aborted its response")
 
 // Do has a process serve a request, and writes the response to w. After an error w may have a part
 // of the response, and the request may have been carried out.

@@ -18,7 +18,7 @@ import (
 // maxOpen is how many requests of one process are served at a time.
 const maxOpen = 64
 
-var errForgotten = errors.New("the process has given the request up, or was restarted")
+var errForgotten = errors.New("the process has abandoned the request, or was restarted")
 
 // Server serves the requests that other processes relay to this one.
 type Server struct {

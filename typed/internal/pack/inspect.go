@@ -211,7 +211,7 @@ func (in *Inspection) entries(at *spot, v reflect.Value) {
 		if ownKeys && at.keysTried < maxKeysTried {
 			at.keysTried++
 			if key.SetIterKey(i); !comesBackEqual(t.key, key) {
-				in.lose(at, " has a key that is another one once it is decoded, so it is not found after a "+
+				in.lose(at, " has a key that changes when it is decoded, so it is not found after a "+
 					"restart: use strings or integers as keys")
 			}
 		} else if t.elem.inert {

@@ -85,7 +85,7 @@ func MemberID(addr string) (raft.PeerID, error) {
 // ParsePeers reads a list of peers.
 func ParsePeers(list []string) (peers []raft.Peer, err error) {
 	if len(list) > raft.MaxMembers {
-		return nil, fmt.Errorf("%w: a list of %d, the limit is %d", ErrPeer, len(list), raft.MaxMembers)
+		return nil, fmt.Errorf("%w: a list of %d peers, the limit is %d", ErrPeer, len(list), raft.MaxMembers)
 	}
 	for _, s := range list {
 		p, err := ParsePeer(s)
