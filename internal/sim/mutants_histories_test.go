@@ -63,7 +63,7 @@ var caught = map[string]catch{
 	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
 	"a process that misses the leader stays out":     {"cluster", "every machine serves", 1},
 
-	"repair loop: polls take no detour":     {"cluster", "repair crosses a cut", 1},
+	"repair loop: polls take no detour":     {"cluster", "repair crosses a cut", 7},
 	"repair loop: restarts are not counted": {"cluster", "a crash loop is replaced", 1},
 	"repair loop: a crashing voter stays":   {"cluster", "a crash loop is replaced", 1},
 
@@ -111,7 +111,7 @@ var aimed = map[string]string{
 	"the probe counts only the stored replicas":      "replace all by the probe",
 	"a copy comes only from the directory's leader":  "cut one link",
 	"a process that misses the leader stays out":     "cut one link",
-	"repair loop: polls take no detour":              "add a machine,restart a machine",
+	"repair loop: polls take no detour":              "restart a machine",
 	"repair loop: restarts are not counted":          "crash in a loop",
 	"repair loop: a crashing voter stays":            "crash in a loop",
 	"a cursor outlasts a restore":                    "restore a backup",

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,7 +30,8 @@ func (r *run) checkRepairCrossesACut(d dice) {
 		r.decommission(m, false)
 		r.add(m.Zone, d)
 	}
-	r.pause(d.upTo(verdictDelay / 2))
+	// Let elections and joins finish, but cut before a lost machine counts as dead.
+	r.pause(DeadAfter/5 + d.upTo(DeadAfter/3))
 	if !r.cutDispensableLink(d) {
 		return
 	}
@@ -52,12 +54,20 @@ func (r *run) cutDispensableLink(d dice) bool {
 	if a == nil || d.oneIn(4) {
 		a = r.anywhere(d)
 	}
-	b := pick(d, filter(r.machines, func(b *machine) bool {
+	ends := filter(r.machines, func(b *machine) bool {
 		needsLink := func(g *group) bool {
 			return !r.keepsMajority(g, true, []*machine{a}) && !r.keepsMajority(g, true, []*machine{b})
 		}
 		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(r.live()), needsLink)
-	}))
+	})
+	// Prefer the leader of a group that needs a repair, because that repair has to cross the cut.
+	lost := func(p raft.Peer) bool { return r.machine(p.ID).gone }
+	leaders := filter(ends, func(m *machine) bool {
+		return slices.ContainsFunc(r.live(), func(g *group) bool {
+			return r.leaderOf(g) == m && slices.ContainsFunc(g.conf.Voters, lost)
+		})
+	})
+	b := cmp.Or(pick(d, leaders), pick(d, ends))
 	if b == nil {
 		return false
 	}
