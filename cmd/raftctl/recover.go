@@ -175,16 +175,19 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
 	before := &r.survivor.report.Configuration
-	if here := r.majorityOf(before); here != "" {
+	newest := before
+	if r.chooseWitness(); r.witness != nil {
+		// The survivor may have missed a change of the voters, even its own removal.
+		newest = &r.witness.report.Configuration
+	}
+	if here := r.majorityOf(newest); here != "" {
 		r.intact = true
 		return failed(fmt.Errorf("there is no need to recover: %s are a majority, and have their data",
 			here), "start them: the group continues, and nothing is lost. If their addresses have "+
 			"changed, give all of them the new ones in Options.Peers")
 	}
-	if r.chooseWitness(); r.witness != nil {
-		if later := &r.witness.report.Configuration; later.IsVoter(r.Survivor) {
-			before = later
-		}
+	if newest.IsVoter(r.Survivor) {
+		before = newest
 	}
 	if r.voters = voters; len(voters) == 0 {
 		for _, d := range r.Directories {

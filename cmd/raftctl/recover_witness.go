@@ -82,6 +82,9 @@ func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string
 		Logger: slog.New(slog.DiscardHandler), ReadOnly: !yes}
 	meta, err := target.UnpackForRecovery(b, w.Dir)
 	if errors.Is(err, datadir.ErrNotContinued) {
+		if raft.LogID(w.Last).Less(meta.Last) {
+			return failed(err, "make a new group from this backup with raftctl dir import")
+		}
 		return failed(err, "name a later backup of this group, or make a new group from this one with raftctl dir import")
 	}
 	if err != nil {

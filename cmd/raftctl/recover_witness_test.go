@@ -91,3 +91,42 @@ func TestRecoveryRefusesABackupThatTheWitnessDoesNotContinue(t *testing.T) {
 		require.NoDirExists(t, g.dir("n3"))
 	}
 }
+
+// The survivor's own configuration makes it a majority with the witness, but it was replaced while it was down.
+func TestRecoveryFromAVoterThatMissedItsRemoval(t *testing.T) {
+	slow.Test(t)
+	g := newWitnessGroup(t, "n1", "n2")
+	g.state("n2")
+	g.stop("n2")
+	g.start("n3")
+	g.state("n1")
+	ctl(t, 0, "add", "n3=n3:7000", "--remove", "n2")
+	g.stop("n3")
+	g.apply("n1", "b")
+	g.stop("w1")
+	g.stop("n1")
+	t.Setenv(addrVariable, "")
+
+	ctl(t, 0, "dir", "recover", g.dir("n2"), g.dir("w1"), "--yes")
+
+	g.start("n2")
+	require.Equal(t, "ab", g.state("n2"))
+}
+
+func TestRecoveryFromABackupOfTheLastEntry(t *testing.T) {
+	slow.Test(t)
+	g := newWitnessGroup(t, "n1", "n2")
+	g.stop("n2")
+	g.state("n1")
+	g.apply("n1", "b")
+	backup := filepath.Join(t.TempDir(), "backup")
+	ctl(t, 0, "backup", backup)
+	g.stop("w1")
+	g.stop("n1")
+	t.Setenv(addrVariable, "")
+
+	ctl(t, 0, "dir", "recover", g.dir("n3"), g.dir("w1"), "--backup", backup, "--voter", "n3=n3:7000", "--yes")
+
+	g.start("n3")
+	require.Equal(t, "ab", g.state("n3"))
+}

@@ -43,7 +43,7 @@ func openWitnessLog(path string) (_ *witnessLog, err error) {
 
 // lastShared returns the last entry that the witness's log shares with another log. By Log Matching (§5.3) the logs
 // agree up to that entry. lastShared fails unless both logs belong to the same group, they connect, and the witness's
-// log is more up to date.
+// log is at least as up to date.
 func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
@@ -52,7 +52,7 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 		return 0, fmt.Errorf("%w: it belongs to another group of the same name", ErrNotContinued)
 	case own.Recovery.Less(their.Recovery):
 		return 0, fmt.Errorf("%w: the witness was given up in an earlier recovery", ErrNotContinued)
-	case !other.Last().Less(w.tail.Last()):
+	case w.tail.Last().Less(other.Last()):
 		return 0, fmt.Errorf("%w: it has nothing after entry %v", ErrNotContinued, other.Last())
 	}
 	base := max(w.tail.First(), other.First()) - 1
