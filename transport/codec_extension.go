@@ -48,8 +48,14 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		if supportFields(f, &b.Support, b.KeepFrom != 0); f.reading || b.KeepFrom != 0 {
+		room := b.WitnessRoom != message.WitnessRoom{}
+		if supportFields(f, &b.Support, b.KeepFrom != 0 || room); f.reading || b.KeepFrom != 0 || room {
 			field(f, &b.KeepFrom)
+		}
+		if f.reading || room {
+			field(f, &b.WitnessRoom.Bytes)
+			field(f, &b.WitnessRoom.Limit)
+			f.flag(&b.WitnessRoom.Filling)
 		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)

@@ -165,6 +165,9 @@ func goldenOfRevision4() map[string]raft.Message {
 	for name, body := range map[string]raft.Body{
 		"relay":       &message.Relay{Prev: raft.LogID{Term: 2, Index: 7}, Entries: []raft.Entry{entry}},
 		"relay_reply": &message.RelayReply{Stored: 9, Lacked: 8, Incarnation: 1 << 63},
+		"heartbeat_witness_room": &message.Heartbeat{Round: 5, Commit: 9, WitnessRoom: message.WitnessRoom{
+			WitnessLog: message.WitnessLog{Bytes: 300, Limit: 4 << 30}, Filling: true,
+		}},
 	} {
 		e := fullEnvelope
 		e.Understands, e.Revision = envelope.Revision4, envelope.Revision4

@@ -61,6 +61,7 @@
 //	unknown_peers.go      what a peer outside the configuration may ask for
 //	witness.go            a voter that keeps the log and no state
 //	witness_relay.go      a witness passes entries to a voter that the leader can't reach
+//	witness_checkpoint.go a witness remembers across a restart which entries it may discard
 //	addresses.go          members that have moved are found
 //	forced_recovery.go    an operator recovers from a lost quorum
 //	compatibility.go      members of earlier releases and of other libraries

@@ -379,6 +379,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		})
 		return
 	}
+	lastBefore := c.tail.Last().Index
 	accepted, err := c.accept(b.Entries)
 	if err != nil {
 		return // a configuration entry can't be decoded, so acknowledge nothing
@@ -386,6 +387,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	proven := b.Prev.Index + raft.Index(accepted)
 	c.verified = max(c.verified, proven)
 	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
+	c.noteLacked(lastBefore, min(b.Commit, proven))
 	c.wasCurrent = c.wasCurrent || proven >= b.Commit && c.tail.Last().Term == c.term()
 	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
 	if proven <= c.durableInTerm() {

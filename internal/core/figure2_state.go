@@ -222,6 +222,8 @@ type roleState struct {
 	toldSchema bool
 	// toldWitness is set once this leader has shown that it knows this member is a witness.
 	toldWitness bool
+	// toldRoom comes from this leader's last heartbeat.
+	toldRoom message.WitnessRoom
 }
 
 // leadership is the state that a member keeps while it leads.

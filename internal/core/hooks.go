@@ -96,7 +96,8 @@ type extensions struct {
 	refused  []Refused
 	refusals uint64
 
-	// droppable is the last entry that a witness may discard; see witness.go and witness_relay.go.
+	// droppable is the last entry that a witness may discard; see witness.go and witness_relay.go. On a full voter it
+	// is the highest such index that this member has announced as a leader.
 	droppable raft.Index
 	relay     relay
 
@@ -161,7 +162,7 @@ func (c *Core) resetAfterElection() {
 	c.leaderless = leaderless{}
 	c.adjustPatience()
 	if c.o.Witness && c.revision() >= envelope.Revision4 {
-		c.relay.committedAtElection = c.box.Commit()
+		c.relay.committedAtElection = c.knownCommit()
 	}
 }
 
@@ -340,7 +341,8 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.Blocked, heartbeat.Lease = c.blocked(), c.leaseWanted()
 	heartbeat.Fresh = message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex}
 	heartbeat.Pace = c.pace(p)
-	heartbeat.Support, heartbeat.KeepFrom = c.offerSupport(p), c.keepFrom(p.ID)
+	heartbeat.Support = c.offerSupport(p)
+	c.addWitnessFields(p, heartbeat)
 	if heartbeat.Blocked {
 		c.releaseLease()
 	}
@@ -371,6 +373,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	c.noteLeaderBlocked(b.Blocked, b.Round)
 	c.learnFreshness(b.Fresh)
 	c.learnDroppable(b.KeepFrom)
+	c.toldRoom = b.WitnessRoom
 	c.askForState()
 	return &message.HeartbeatReply{
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),

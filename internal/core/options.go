@@ -52,6 +52,8 @@ type Options struct {
 	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
 	// CatchUpBytes limits the log that it keeps for the other voters.
 	Witness bool
+	// Checkpoint is the last [Status.Checkpoint] that the host of a witness has stored, or zero.
+	Checkpoint WitnessCheckpoint
 
 	// Version is the version of the state machine; see package metadata.
 	Version uint32

@@ -273,6 +273,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	if term, ok := c.tail.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
 		invariant.Check(c.role != Leader, "a leader has everything that is committed (§5.4)",
 			uint64(meta.Last.Index), uint64(c.tail.Last().Index))
+		c.noteLacked(c.tail.Last().Index, meta.Last.Index)
 		c.tail.Reset(meta)
 	} else if c.suppliesState(meta.Last.Index) {
 		c.tail.SetConfiguration(meta.Configuration)

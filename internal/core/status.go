@@ -94,6 +94,10 @@ type Status struct {
 	Witness message.WitnessLog
 	// Droppable is the last entry that a witness may discard.
 	Droppable raft.Index
+	// Checkpoint is the value that the host of a witness stores for the next start.
+	Checkpoint WitnessCheckpoint
+	// WitnessRoom is known to the leader, and to the full voters that follow a leader of protocol revision 4.
+	WitnessRoom message.WitnessRoom
 
 	// GivenUp is set if a forced recovery has stopped this member for good; see forced_recovery.go.
 	GivenUp bool
@@ -160,7 +164,7 @@ func (c *Core) Status() Status {
 		LeaderCommit:  max(c.box.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
 		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
-		Droppable: c.droppable,
+		Droppable: c.droppable, Checkpoint: c.checkpoint(), WitnessRoom: c.witnessRoom(),
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.voteStatus(p.ID).suspended() {
@@ -355,11 +359,11 @@ func (c *Core) observeMessage(m *raft.Message) {
 			c.observeFollower(p)
 		}
 	case *message.AppendEntriesReply:
-		if !b.Reject && b.Match == c.tail.Last().Index {
+		if !b.Reject && (b.Match == c.tail.Last().Index || b.Match > b.Prev && c.hasVotingWitness()) {
 			p.observed(c.now).Acknowledged(c.now)
 		}
 	case *message.InstallSnapshotReply:
-		p.observed(c.now).Installs(min(b.Last.Index, c.snapshot.Last.Index))
+		p.observed(c.now).Bypassed(min(b.Last.Index, c.snapshot.Last.Index))
 	case *message.Propose:
 		p.observed(c.now).Forwarded(c.now)
 	}
@@ -368,6 +372,11 @@ func (c *Core) observeMessage(m *raft.Message) {
 // observeFollower measures a follower that has answered a heartbeat.
 func (c *Core) observeFollower(p *follower) {
 	seen, last := p.observed(c.now), c.tail.Last()
+	if c.hasVotingWitness() {
+		// The witness may have relayed the follower's entries, so only an AppendEntriesReply proves that this leader's
+		// stream works.
+		seen.Bypassed(p.Match)
+	}
 	seen.Measure(c.now, &p.Progress, c.observedLog())
 	idle := p.State == replicator.Replicate && p.Match == last.Index
 	if !c.observeLink(p) && idle && seen.TakePing(c.now, c.o.ElectionTimeout) {

@@ -19,7 +19,8 @@ func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
 		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
 		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer"
 	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
-		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive Witness Droppable"
+		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive Witness Droppable " +
+		"Checkpoint WitnessRoom"
 	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
 	for f := range reflect.TypeFor[Status]().Fields() {
 		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+

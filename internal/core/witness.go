@@ -42,7 +42,7 @@ const defaultWitnessBytes = 4 << 30
 
 var (
 	errWitnessFull = fmt.Errorf("%w: the witness keeps as many entries as it may for a full voter "+
-		"that is down or behind; start or replace that voter", raft.ErrDiskFull)
+		"that is down or behind; start or replace that voter, or let it reach the leader", raft.ErrDiskFull)
 	errCannotSupply = errors.New("this leader has no state, and a voter needs entries or a snapshot that only another member can send")
 )
 
@@ -82,7 +82,7 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 		return
 	}
 	c.toldWitness = true
-	c.raiseDroppable(keepFrom - 1)
+	c.raiseDroppable(max(keepFrom-1, c.knownDroppable()))
 	c.watchStall(keepFrom)
 }
 
@@ -115,7 +115,7 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	default:
 		log.Limit = math.MaxInt64
 	}
-	log.Bytes = c.tail.BytesAfter(c.droppable)
+	log.Bytes = c.tail.BytesAfter(c.knownDroppable())
 	return log
 }
 
@@ -179,6 +179,49 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 		return 0
 	}
 	return c.storedInEveryMajority(c.stored) + 1
+}
+
+// addWitnessFields completes a heartbeat in a group with a witness. The witness is sent the first entry that it must
+// keep, and the full voters are sent the room that the witness has left.
+func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
+	heartbeat.KeepFrom = c.keepFrom(p.ID)
+	switch {
+	case c.revision() < envelope.Revision4 || !c.hasVotingWitness() || !c.configuration().IsVoter(p.ID):
+	case heartbeat.KeepFrom != 0:
+		// A witness that was down has missed the announcements of earlier terms. This leader can't compute those indexes
+		// again if a full voter has failed since.
+		c.droppable = max(c.droppable, heartbeat.KeepFrom-1)
+		heartbeat.KeepFrom = c.droppable + 1
+	case c.understands(p.ID, envelope.Revision4):
+		heartbeat.WitnessRoom = c.witnessRoom()
+	}
+}
+
+func (c *Core) hasVotingWitness() bool {
+	return slices.ContainsFunc(c.configuration().Voters, isWitness)
+}
+
+// witnessRoom returns the leader's view of the witness's log. A restore is checked against it on any full voter.
+func (c *Core) witnessRoom() message.WitnessRoom {
+	if c.leading == nil {
+		return c.toldRoom
+	}
+	voters := c.configuration().Voters
+	at := slices.IndexFunc(voters, isWitness)
+	if at < 0 {
+		return message.WitnessRoom{}
+	}
+	log := c.witnessLog()
+	if p := c.peer(voters[at].ID); p != nil {
+		log = p.witness
+	}
+	keepsUp := func(id raft.PeerID) raft.Index {
+		if p := c.peer(id); p != nil && (!c.caughtUp(p) || c.now-p.LastReply >= c.o.ElectionTimeout) {
+			return 0
+		}
+		return c.stored(id)
+	}
+	return message.WitnessRoom{WitnessLog: log, Filling: log.Limit > 0 && inEveryMajority(voters, keepsUp) == 0}
 }
 
 // storedInEveryMajority returns the last committed entry that a witness may discard. The function stored returns how

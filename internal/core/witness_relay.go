@@ -27,7 +27,8 @@ import (
 //     committed the entry did not include that voter, so now the full voters that have stored the entry are a majority
 //     without the witness. This proof needs no reply from the other voters, which may be down.
 //
-// Both count a voter only with the incarnation that the configuration lists.
+// A voter that has lost its disk is sent entries like any other, if its log connects to the witness's. But its replies
+// prove nothing while the configuration lists the lost disk, because that disk could return and vote.
 
 // relay is the state that a member keeps for relaying entries. It is not stored on disk: after a restart, the witness
 // polls the voters again.
@@ -38,12 +39,14 @@ type relay struct {
 	// committedAtElection is the commit index that this witness had when it last became the leader.
 	committedAtElection raft.Index
 
-	// lacked is used on a full voter. It is the last entry that a Relay has added to the log.
+	// lacked is used on a full voter. It is the last entry that was already committed when it was added to the log.
 	lacked raft.Index
 }
 
 // stall is a period in which the witness keeps committed entries, and the leader allows it to discard no more.
 type stall struct {
+	// The stall ends when the leader announces an index above keepFrom. Relaying raises keepFrom, because a leader whose
+	// heartbeats still reach the voter sees the relayed entries as progress.
 	keepFrom raft.Index
 	// pollAt is when the witness next asks the full voters what they have stored.
 	pollAt time.Duration
@@ -59,10 +62,37 @@ type relayed struct {
 	id raft.PeerID
 	// RelayReply is the voter's latest reply. Each reply replaces the last, because the voter may have lost its disk.
 	message.RelayReply
-	// sent is the last entry of the batch in flight. Only one batch is in flight at a time.
-	sent raft.Index
-	// ready is set if the voter has answered the last batch or poll.
-	ready bool
+	// inflight has the batches that the voter has not confirmed, oldest first.
+	inflight []span
+	// window is how many batches may be in flight. It is 0 from a suspected loss until the voter's next reply. It then
+	// grows with each confirmed batch, so that a slow link is not flooded with repeated batches.
+	window int
+	// storedAtPoll is the value of Stored when the last poll was sent.
+	storedAtPoll raft.Index
+}
+
+// sent returns the last entry that the voter has stored, or that is in flight to the voter.
+func (v *relayed) sent() raft.Index {
+	if n := len(v.inflight); n > 0 {
+		return v.inflight[n-1].last
+	}
+	return v.Stored
+}
+
+// hasRoom reports whether flow control allows another batch.
+func (v *relayed) hasRoom(maxBytes int) bool {
+	bytes := 0
+	for _, batch := range v.inflight {
+		bytes += batch.bytes
+	}
+	return len(v.inflight) < v.window && bytes < maxBytes
+}
+
+// record stores a reply, and releases the batches that the reply confirms.
+func (v *relayed) record(b *message.RelayReply, maxWindow int) {
+	before := len(v.inflight)
+	v.inflight = slices.DeleteFunc(v.inflight, func(batch span) bool { return batch.last <= b.Stored })
+	v.RelayReply, v.window = *b, min(max(v.window, 1)+before-len(v.inflight), maxWindow)
 }
 
 // The witness's side.
@@ -89,13 +119,17 @@ func (c *Core) watchStall(keepFrom raft.Index) {
 	}
 }
 
-// pollFullVoters asks each full voter what it has stored. The poll queues behind any batch in flight, so the answer
-// also shows whether that batch was lost.
+// pollFullVoters asks each full voter what it has stored. If a voter has confirmed nothing since the last poll, its
+// batches in flight count as lost, and its next reply shows where to resume.
 func (c *Core) pollFullVoters() {
 	conf, r := c.configuration(), &c.relay
 	r.voters = slices.DeleteFunc(r.voters, func(v relayed) bool { return !conf.IsVoter(v.id) })
 	for i := range r.voters {
-		r.voters[i].sent, r.voters[i].ready = 0, false
+		v := &r.voters[i]
+		if v.Stored <= v.storedAtPoll {
+			v.inflight, v.window = nil, 0
+		}
+		v.storedAtPoll = v.Stored
 	}
 	c.eachVoter(func(id raft.PeerID) {
 		switch {
@@ -123,25 +157,27 @@ func (c *Core) relayedVoter(id raft.PeerID) *relayed {
 	return nil
 }
 
-// awaitsRelay reports whether the witness should send a voter its next batch now. A voter that is behind the
-// witness's first entry, or has lost its disk, needs a leader instead.
+// awaitsRelay reports whether the witness should send a voter its next batch now. A voter needs a leader's snapshot
+// instead if it is behind the witness's first entry, or would have to replay entries with an earlier life ID.
 func (c *Core) awaitsRelay(v *relayed) bool {
-	overdue := c.relay.stall.overdue
+	overdue, sent := c.relay.stall.overdue, v.sent()
 	unserved := v.Stored < overdue || v.Stored == v.Lacked
-	return v.ready && overdue != 0 && unserved && c.relays() && c.understands(v.id, envelope.Revision4) &&
-		v.Stored+1 >= c.tail.First() && v.Stored < c.box.Commit() && c.configuration().Counts(v.id, v.Incarnation)
+	return overdue != 0 && unserved && v.hasRoom(c.o.Replication.WindowBytes) && c.relays() &&
+		c.understands(v.id, envelope.Revision4) && sent < c.box.Commit() &&
+		sent >= max(c.tail.First()-1, c.earlierLifeEnd())
 }
 
-// relayEntries sends the batches that are due. A batch begins after the voter's commit index, where the logs match.
+// relayEntries sends the batches that are due. The first begins after the voter's commit index, where the logs match.
 func (c *Core) relayEntries() {
+	maxBytes := c.o.Replication.BatchBytes
 	for i := range c.relay.voters {
-		if v := &c.relay.voters[i]; c.awaitsRelay(v) {
-			maxBytes := c.o.Replication.BatchBytes
-			if entries := c.tail.Entries(v.Stored+1, c.box.Commit(), maxBytes); entries != nil {
-				c.relayBatch(v.id, entries)
-			} else {
-				c.fetch(v.id, v.Stored+1, c.box.Commit(), maxBytes)
+		for v := &c.relay.voters[i]; c.awaitsRelay(v); {
+			entries := c.tail.Entries(v.sent()+1, c.box.Commit(), maxBytes)
+			if entries == nil {
+				c.fetch(v.id, v.sent()+1, c.box.Commit(), maxBytes)
+				break
 			}
+			c.relayBatch(v.id, entries)
 		}
 	}
 }
@@ -150,9 +186,14 @@ func (c *Core) relayEntries() {
 // from the disk may be outdated by now.
 func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
 	v, last := c.relayedVoter(to), entries[len(entries)-1].Index
-	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.Stored+1 && last <= c.box.Commit() {
-		v.sent, v.ready = last, false
-		c.sendRelay(to, v.Stored, entries)
+	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.sent()+1 && last <= c.box.Commit() {
+		c.sendRelay(to, v.sent(), entries)
+		bytes := 0
+		for i := range entries {
+			bytes += entries[i].FrameBytes()
+		}
+		v.inflight = append(v.inflight, span{last, bytes})
+		c.relay.stall.keepFrom = max(c.relay.stall.keepFrom, last+1)
 	}
 }
 
@@ -167,14 +208,21 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 		c.relay.voters = append(c.relay.voters, relayed{id: from})
 		v = c.relayedVoter(from)
 	}
-	v.RelayReply, v.ready = *b, b.Stored >= v.sent
+	v.record(b, c.o.Replication.WindowMessages)
 	c.noteCaughtUp(from, b.Incarnation, b.Lacked)
 	c.raiseDroppable(c.storedInEveryMajority(func(id raft.PeerID) raft.Index {
-		if v := c.relayedVoter(id); v != nil && conf.Counts(id, v.Incarnation) {
+		if v := c.relayedVoter(id); v != nil && !c.otherDiskMayVote(id, v.Incarnation) {
 			return v.Stored
 		}
 		return 0
 	}))
+}
+
+// otherDiskMayVote reports whether the vote of a voter may belong to a data directory other than the given
+// incarnation. If a committed configuration lists no directory for the voter, none can vote before it has caught up.
+func (c *Core) otherDiskMayVote(id raft.PeerID, incarnation uint64) bool {
+	conf := c.configuration()
+	return !conf.Counts(id, incarnation) && (conf.Incarnation(id) != 0 || conf.Index > c.box.Commit())
 }
 
 // noteCaughtUp is called when a full voter has stored entry i, which it lacked when i was already committed. The
@@ -182,7 +230,8 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 // joint configuration proves nothing, because the new voters alone may have committed it.
 func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	then := c.tail.ConfigurationAt(i)
-	if i <= c.box.Commit() && !c.baseLost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
+	lost := c.baseLost && c.lacksState() && then.Index < c.tail.First()
+	if i <= c.box.Commit() && !lost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
 		c.configuration().Counts(id, incarnation) {
 		c.raiseDroppable(i)
 	}
@@ -215,7 +264,7 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case !c.knownVoter(m.From):
 		c.dropMessage(m.From, "it passes on entries, but is not a voter of the group")
 		return
-	case c.o.Witness || !c.founded() || !c.wellFormed(batch):
+	case c.o.Witness || !c.founded() && firstPeersOnly.Less(c.tail.Last()) || !c.wellFormed(batch):
 		return
 	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
 		// The sender has another life ID, so its entries may differ from this log's despite equal terms and indexes.
@@ -225,10 +274,33 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 		return
 	}
 	// A leader has all committed entries. A candidate's log must stay as its vote requests describe it.
-	if term, ok := c.tail.TermAt(b.Prev.Index); ok && term == b.Prev.Term && c.role != Leader && c.role != Candidate {
+	if c.continuesLog(b) && c.role != Leader && c.role != Candidate {
 		c.acceptRelayed(b)
 	}
 	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.box.Commit(), Lacked: c.relay.lacked})
+}
+
+// continuesLog reports whether the entries of a Relay follow an entry of this log. The initial peer list has the same
+// term and index in every group, so a member that has no later entry also compares the origin.
+func (c *Core) continuesLog(b *message.Relay) bool {
+	switch term, ok := c.tail.TermAt(b.Prev.Index); {
+	case !ok || term != b.Prev.Term:
+		return false
+	case c.founded():
+		return true
+	case len(b.Entries) == 0 || b.Entries[0].Kind != raft.EntryConfiguration:
+		return false
+	}
+	first, err := raft.DecodeConfiguration(b.Entries[0].Index, b.Entries[0].Data)
+	return err == nil && first.Origin == c.configuration().Origin
+}
+
+// noteLacked is called when a leader has supplied the committed entries up to i, to a log that ended at lastBefore. A
+// rolled-back member reports nothing, because it may have helped to commit those entries before it lost them.
+func (c *Core) noteLacked(lastBefore, i raft.Index) {
+	if i > lastBefore && !c.o.Witness && !c.rolledBack && c.hasVotingWitness() {
+		c.relay.lacked = i
+	}
 }
 
 // acceptRelayed appends and commits the entries of a Relay whose Prev is in the log.

@@ -82,3 +82,63 @@ func TestFullMemberInTheWitnessPlaceIsSentNoSnapshot(t *testing.T) {
 	c.pass(3 * testElection)
 	require.True(t, offered, "a real witness is told to skip the compacted entries")
 }
+
+func TestWitnessRelaysWithoutWaitingForEachReply(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	c.cutLink("a", "b")
+	for range 4 * testElection / (2 * testHeartbeat) {
+		a.commit("x")
+	}
+	cut := c.lose
+	c.lose = func(m *raft.Message) bool { return cut(m) || m.From == "b" }
+
+	a.commit("y")
+	a.commit("z")
+
+	require.Equal(t, a.commands(), c.member("b").commands())
+}
+
+func TestWitnessIgnoresTheCheckpointOfAnotherLog(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	a.commit("x")
+	w := c.member("w")
+	own := w.checkpoint()
+	otherDisk, otherEntry, beyondTheLog := own, own, own
+	otherDisk.Incarnation++
+	otherEntry.Committed.Term++
+	beyondTheLog.Committed.Index++
+
+	for _, w.Core.o.Checkpoint = range []WitnessCheckpoint{otherDisk, otherEntry, beyondTheLog} {
+		require.Zero(t, w.startCheckpoint())
+	}
+	w.Core.o.Checkpoint = own
+	require.Equal(t, a.box.Commit(), w.startCheckpoint().Droppable)
+}
+
+// loseEntriesBetween loses the entries that one member sends to another, but not its heartbeats.
+func (c *cluster) loseEntriesBetween(from, to raft.PeerID) {
+	c.lose = func(m *raft.Message) bool { return m.From == from && m.To == to && m.Body.Bulk() }
+}
+
+func TestRelayedEntriesDoNotProveTheLeadersStream(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	c.loseEntriesBetween("a", "b")
+	a.commit("x")
+	c.pass(5 * testElection)
+
+	require.Equal(t, a.box.Commit(), a.peer("b").Match)
+	require.GreaterOrEqual(t, a.Observations().Peers[0].Entries.Quiet, 5*testElection)
+}
+
+func TestRelayContinuesWhenTheLeaderSeesItsProgress(t *testing.T) {
+	c, a := withWitness(t, "a", "b", "w")
+	c.loseEntriesBetween("a", "b")
+	for began := c.now; c.now-began < 6*testElection; {
+		committed := a.box.Commit()
+		a.propose("x")
+		c.pass(testHeartbeat / 2)
+		if c.now-began > 4*testElection {
+			require.GreaterOrEqual(t, c.member("b").box.Commit(), committed)
+		}
+	}
+}

@@ -90,6 +90,8 @@ type Heartbeat struct {
 	// KeepFrom tells a witness the first entry that it must keep. It is 0 if the leader does not regard the receiver as
 	// a witness.
 	KeepFrom raft.Index
+	// WitnessRoom is sent to the full voters of a group that has a witness.
+	WitnessRoom WitnessRoom
 }
 
 // Pace is the heartbeat timing that a leader announces, for the follower's failure detector.
@@ -149,6 +151,17 @@ type WitnessLog struct{ Bytes, Limit int64 }
 
 // Full reports whether a witness has reached its limit.
 func (w WitnessLog) Full() bool { return w.Limit > 0 && w.Bytes >= w.Limit }
+
+// WitnessRoom is a leader's view of how much the group can write before its witness reaches its limit. It is zero if
+// no witness among the voters has reported to the leader.
+type WitnessRoom struct {
+	WitnessLog
+	// Filling is set if so many full voters are down or behind that the witness has to keep every new entry.
+	Filling bool
+}
+
+// Fits reports whether the witness could keep that many more bytes.
+func (r WitnessRoom) Fits(bytes int64) bool { return r.Limit == 0 || bytes < r.Limit-r.Bytes }
 
 // ReadIndex asks the leader for a read index (thesis §6.4). Every request has its own ID.
 type ReadIndex struct {

@@ -13,7 +13,7 @@ type Relay struct {
 type RelayReply struct {
 	// Stored is the last entry that the voter knows to be committed. The voter's log is durable up to there.
 	Stored raft.Index
-	// Lacked is the last entry that the voter has got from a Relay, and did not have before. It is 0 if there is none.
+	// Lacked is the last entry that was already committed when it was added to the voter's log, or 0.
 	Lacked raft.Index
 
 	Incarnation uint64 // identifies the voter's data directory, see [raft.Incarnation]

@@ -44,9 +44,15 @@ type member struct {
 	reportsNothing, everReportedNothing bool
 	// revision is the newest protocol revision that the member has spoken since its last start.
 	revision envelope.Revision
+	// keepsRelease is set if a restart neither adds nor removes the support for relaying.
+	keepsRelease bool
 	// committedAtElection is the commit index that a witness had when it last became leader. It is 0 if the witness has
 	// not led since its start.
 	committedAtElection raft.Index
+	// checkpoint is the checkpoint on a witness's disk, and checkpointAt is when it was stored. The checkpoint outlasts
+	// the loss or rollback of the log, as it does if an operator replaces only a part of the data directory.
+	checkpoint   core.WitnessCheckpoint
+	checkpointAt time.Duration
 
 	// offset is added to the member's monotonic clock.
 	offset time.Duration
@@ -261,6 +267,9 @@ func (m *member) options() core.Options {
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1 && !m.Witness
 	o.Witness = m.Witness
+	if m.Witness && o.Revision >= envelope.Revision4 {
+		o.Checkpoint = m.checkpoint
+	}
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// NeverFounds keeps a member that bootstrapped alone from believing a hostile peer that poses as its original
 	// group.

@@ -21,5 +21,5 @@ var healthScripted = []mutant{
 	{"a group with a leader can commit", "internal/operate/health/health.go", [][2]string{
 		{`why := j.whyNoCommit(); why != ""`, `why := j.whyNoCommit(); false`}}},
 	{"heartbeats count for the stream of entries", "internal/core/observe/observe.go", [][2]string{
-		{"if f.log.begun && p.Match > max(f.log.index, f.installed) {", "if true {"}}},
+		{"if f.log.begun && p.Match > max(f.log.index, f.bypassed) {", "if true {"}}},
 }

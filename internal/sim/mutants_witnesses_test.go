@@ -7,9 +7,11 @@ const relayFile = "internal/core/witness_relay.go"
 // witnessMutants are defects of witnesses that random seeds must find.
 var witnessMutants = []mutant{
 	{"a witness passes on nothing across a cut link", relayFile, [][2]string{
-		{"return v.ready && overdue != 0", "return false && v.ready && overdue != 0"}}},
+		{"return overdue != 0", "return false && overdue != 0"}}},
 	{"a witness adds up the outages of different voters", relayFile, [][2]string{
-		{"p.lacked = i", ""}}},
+		{"p.lacked = i", ""}, {"if i > lastBefore &&", "if false && i > lastBefore &&"}}},
+	{"a witness counts its whole log after a restart", "internal/core/witness_checkpoint.go", [][2]string{
+		{"max(c.droppable, c.startCheckpoint().Droppable)", "c.droppable"}}},
 }
 
 // witnessScripted are defects of witnesses. A scenario finds each at once.
@@ -17,12 +19,14 @@ var witnessScripted = []mutant{
 	{"a witness compacts what a full voter lacks", witnessFile, [][2]string{
 		{"\t\treturn c.droppable\n", "\t\treturn math.MaxUint64\n"}}},
 	{"a witness relays entries that are not committed", relayFile, [][2]string{
-		{"c.tail.Entries(v.Stored+1, c.box.Commit(),", "c.tail.Entries(v.Stored+1, c.tail.Last().Index,"},
-		{" && last <= c.box.Commit() {", " {"}, {"v.Stored < c.box.Commit()", "v.Stored < c.tail.Last().Index"}}},
+		{"c.tail.Entries(v.sent()+1, c.box.Commit(),", "c.tail.Entries(v.sent()+1, c.tail.Last().Index,"},
+		{" && last <= c.box.Commit() {", " {"}, {"sent < c.box.Commit()", "sent < c.tail.Last().Index"}}},
 	{"a witness discards what only one full voter has", relayFile, [][2]string{
 		{"b.Incarnation, b.Lacked)", "b.Incarnation, b.Stored)"}}},
 	{"a voter answers the witness before its entries are durable", relayFile, [][2]string{
 		{"c.sendWhenDurable(m.From,", "c.send(m.From,"}}},
+	{"a witness trusts a new disk while the lost one may vote", relayFile, [][2]string{
+		{"v != nil && !c.otherDiskMayVote(id, v.Incarnation)", "v != nil"}}},
 	{"a witness never compacts", witnessFile, [][2]string{
 		{"\t\treturn c.droppable\n", "\t\treturn 0\n"}}},
 	{"a leader ignores the limit of its witness", witnessFile, [][2]string{
@@ -30,7 +34,7 @@ var witnessScripted = []mutant{
 	{"a restore can't be aborted at the witness's limit", witnessFile, [][2]string{
 		{"return err == nil && chunk.Abandon", "return false && err == nil && chunk.Abandon"}}},
 	{"a witness does not count what it keeps", witnessFile, [][2]string{
-		{"c.tail.BytesAfter(c.droppable)", "0"}}},
+		{"c.tail.BytesAfter(c.knownDroppable())", "0"}}},
 	{"a witness that nobody needs stops the writes", witnessFile, [][2]string{
 		{"p.witness.Bytes = 0", ""}}},
 	{"two voters may be witnesses", "raft/configuration.go", [][2]string{

@@ -117,3 +117,58 @@ func TestScenarioWitnessRelaysOnlyCommittedEntries(t *testing.T) {
 		mend()
 	})
 }
+
+// A voter loses its disk behind a cut link, and gets the log from the witness. The witness may discard those entries
+// only if the leader has taken the vote from the lost disk.
+func TestScenarioWitnessRelaysToAnEmptyVoter(t *testing.T) {
+	for _, leaderNotices := range []bool{false, true} {
+		playIn(t, witnessed(2), func(c *Cluster) {
+			x := c.cast()
+			far := x.others[0]
+			mendEntries := c.cut([]int{x.leader.Index}, []int{far.Index}, bulk)
+			far.loseDisk(c.first, &episode{})
+			if leaderNotices {
+				c.elapse(5 * c.swarm.Election)
+			}
+			mend := c.cutBetween(x.leader, far)
+			written := c.commitOne()
+			c.elapse(10 * c.swarm.Election)
+			c.check(far.Status.Applied >= written, checkers.KeepsOnlyLacking, "nothing is relayed%s", c.summary())
+			c.check(x.witness.Status.Droppable >= written == leaderNotices, checkers.KeepsOnlyLacking,
+				"the witness may discard up to %d, and the write is %d", x.witness.Status.Droppable, written)
+			mend()
+			mendEntries()
+		})
+	}
+}
+
+// The full voters commit a write while the witness is down. Then one of them fails, and the witness returns.
+func TestScenarioWitnessKeepsNothingFromItsOwnOutage(t *testing.T) {
+	playIn(t, witnessed(2), func(c *Cluster) {
+		x := c.cast()
+		x.witness.crash(true, never)
+		written := c.commitOne()
+		c.elapse(c.swarm.Election)
+		x.others[0].crash(true, never)
+		c.elapse(3 * c.swarm.Election)
+		x.witness.restartAfter(0)
+		c.awaitDroppable(x.witness, written, "a voter that has stored it")
+	})
+}
+
+// Two of four full voters miss a write. One of them returns after the leader has failed and the witness has restarted.
+// Three full voters then have the write, but only two can say so.
+func TestScenarioWitnessDoesNotAddUpOutagesAmongFive(t *testing.T) {
+	playIn(t, witnessed(4), func(c *Cluster) {
+		x := c.cast()
+		x.others[0].crash(true, never)
+		x.others[1].crash(true, never)
+		written := c.commitOne()
+		c.elapse(3 * c.swarm.Election)
+		x.leader.crash(true, never)
+		x.witness.crash(true, 0)
+		x.others[0].restartAfter(0)
+		c.awaitService()
+		c.awaitDroppable(x.witness, written, "voters that have stored it")
+	})
+}

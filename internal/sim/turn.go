@@ -140,6 +140,7 @@ func (m *member) observe(o *core.Output) {
 	m.c.history.Remembers(m.Member, m.machine.Sizes())
 	m.countChanges(&before)
 	m.countWitnesses(&before, o, committed)
+	m.saveCheckpoint()
 	if m.Status.Role == core.Leader {
 		m.ledAt = m.c.now
 	}

@@ -171,13 +171,20 @@ func (c *Cluster) correctKinds() {
 	}
 }
 
-// witnessAtLimit reports whether a degraded group may refuse commands: some majority has no healthy
-// full voter, and the entries that the witness has to keep have reached its limit.
+// saveCheckpoint stores the checkpoint of a witness once per election timeout, as a witness's replica does.
+func (m *member) saveCheckpoint() {
+	if k := m.Status.Checkpoint; k.Committed.Index > 0 && !m.disk.Held && m.c.now-m.checkpointAt >= m.c.swarm.Election {
+		m.checkpoint, m.checkpointAt = k, m.c.now
+	}
+}
+
+// witnessAtLimit reports whether a degraded group may refuse commands. Some majority must have no full voter that is
+// healthy or that the witness can supply, and the entries that those voters lack must have reached the witness's limit.
 func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
 	full := func(id raft.PeerID) bool {
 		return c.counts(conf, id, func(m *member) bool {
-			return !m.Witness && slices.Contains(healthy, m)
+			return !m.Witness && (slices.Contains(healthy, m) || slices.ContainsFunc(healthy, m.getsRelayFrom))
 		})
 	}
 	keeps := !checkers.InEveryMajority(conf.Voters, full) ||
@@ -189,13 +196,20 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
-// mustKeep returns the size of the entries that a witness can't know to be safe to discard. These include the entries
-// that the full voters of some majority lack. They also include the entries that the witness did not know to be
-// committed when it became leader. A witness that has restarted or runs an earlier release may have to keep its whole
-// log.
+// getsRelayFrom reports whether w is a witness that must be able to relay entries to this full voter.
+func (m *member) getsRelayFrom(w *member) bool {
+	c, n := m.c, len(m.c.members)
+	linked := c.links[w.Index*n+m.Index].dead == [lanes]bool{} && c.links[m.Index*n+w.Index].dead == [lanes]bool{}
+	return w.Witness && w.knowsRelay() && m.knowsRelay() && linked && m.up() && !m.disk.Held &&
+		m.Status.Configuration.IsVoter(w.ID) && m.Status.Last.Index+1 >= w.Status.First
+}
+
+// mustKeep returns the size of the entries that may count toward a witness's limit. These are the entries that the
+// full voters of some majority lack, and the entries that the witness did not know to be committed when it became
+// leader. Only a witness of an earlier release may count its whole log.
 func (m *member) mustKeep() int {
 	h := m.c.history
-	if m.Life > 1 || !m.knowsRelay() {
+	if !m.knowsRelay() {
 		return h.Bytes(m.Member)
 	}
 	known := h.StoredInEveryMajority()
@@ -214,7 +228,7 @@ func (m *member) countWitnesses(
 	count := func(n *int, happened bool) { *n += int(record.Bit(happened)) }
 	if m.Witness {
 		if m.Status.Role == core.Leader && before.Role != core.Leader {
-			n.Led, n.RunsLed, m.committedAtElection = n.Led+1, 1, before.Committed
+			n.Led, n.RunsLed, m.committedAtElection = n.Led+1, 1, max(before.Committed, before.Checkpoint.Committed.Index)
 		}
 		count(&n.Compacted, o.Write.Compact > 0)
 		count(&n.Skipped, o.Write.Reset.Index > 0)

@@ -9,14 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In a seed with a witness, the liveness phase continues with two outages. After each, the witness must be able to
-// discard the entries that were written meanwhile. The checks compare indexes and not bytes, so they don't depend on
+// In a seed with a witness, the liveness phase continues with three outages. After each, the witness must be able to
+// discard the entries that the full voters have. The checks compare indexes and not bytes, so they don't depend on
 // whether the seed can reach the witness's limit.
 
 // lacksRelay reports whether a member that starts now speaks protocol revision 3, which has witnesses but no relaying.
 // In a third of the seeds with a witness, each start may upgrade or downgrade a member.
 func (m *member) lacksRelay() bool {
 	c := m.c
+	if m.keepsRelease {
+		return !m.knowsRelay()
+	}
 	if c.Script != nil {
 		return slices.Contains(c.withoutRelay, m.Index)
 	}
@@ -28,8 +31,11 @@ func (m *member) knowsRelay() bool { return m.revision >= envelope.Revision4 }
 
 // witnessOutages checks I79 in a group that has converged.
 func (c *Cluster) witnessOutages() {
-	for _, outage := range []func(witness *member, far []*member){c.cutOffFromLeader, c.failInTurn} {
+	for _, outage := range []func(witness *member, far []*member){
+		c.cutOffFromLeader, c.failInTurn, c.restartWithoutFarVoters,
+	} {
 		if witness, far := c.farVoters(); len(far) > 0 {
+			witness.keepsRelease = true
 			outage(witness, far)
 			c.repair()
 			c.awaitAgreement()
@@ -85,6 +91,7 @@ func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 
 // failInTurn commits a write while the far voters are down. Then the other full voters stop, and the far voters return.
 // The witness must send them the write and then discard it, although no leader has seen the write on enough voters.
+// In half of the seeds the witness restarts in between.
 func (c *Cluster) failInTurn(witness *member, far []*member) {
 	if !c.suffice(func(m *member) bool { return m == witness || slices.Contains(far, m) }) {
 		return
@@ -101,6 +108,10 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 		}
 	}
 	c.runUntil(c.now + c.inFlightTime()) // the write must not reach the far voters from the stopped leader
+	if witness.knowsRelay() && checkers.Mix(c.Seed^0xc4ec)%2 == 0 {
+		c.awaitCheckpoint(witness)
+		witness.crash(true, 0)
+	}
 	for _, m := range far {
 		m.restartAfter(0)
 	}
@@ -108,6 +119,34 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 	if witness.knowsRelay() {
 		c.awaitDroppable(witness, written, "the voters that were down before the others")
 	}
+}
+
+// restartWithoutFarVoters stops the whole group, and restarts all members but the far voters. No running member can
+// find out what the far voters have stored, so the witness must remember which entries it may discard.
+func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
+	if !witness.knowsRelay() || !c.suffice(func(m *member) bool { return !slices.Contains(far, m) }) {
+		return
+	}
+	written := c.commitOne()
+	c.awaitDroppable(witness, written, "voters that are all up")
+	c.awaitCheckpoint(witness)
+	for _, m := range c.group() {
+		if m.crash(false, never); !slices.Contains(far, m) {
+			m.restartAfter(0)
+		}
+	}
+	c.commitOne()
+	c.awaitDroppable(witness, written, "voters that had stored it before the restart")
+}
+
+// awaitCheckpoint runs until the witness has stored its current checkpoint.
+func (c *Cluster) awaitCheckpoint(witness *member) {
+	committed, droppable := witness.Status.Committed, witness.Status.Droppable
+	c.await("the witness stores a checkpoint", func() bool {
+		witness.saveCheckpoint() // an idle witness takes no turns
+		k := witness.checkpoint
+		return k.Committed.Index >= committed && k.Droppable >= droppable
+	}, c.now+c.convergenceBound())
 }
 
 // commitOne has a write acknowledged, and returns a commit index that covers it.
@@ -122,7 +161,8 @@ func (c *Cluster) commitOne() raft.Index {
 }
 
 func (c *Cluster) awaitDroppable(witness *member, i raft.Index, whom string) {
-	ok := c.runWhile(func() bool { return witness.Status.Droppable < i }, c.now+c.convergenceBound())
+	keeps := func() bool { return max(witness.Status.Droppable, witness.Status.First-1) < i }
+	ok := c.runWhile(keeps, c.now+c.convergenceBound())
 	c.check(ok, checkers.KeepsOnlyLacking, "m%d still keeps entry %d for %s%s", witness.Index, i, whom, c.summary())
 }
 

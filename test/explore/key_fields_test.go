@@ -22,6 +22,7 @@ var omissions = []omission{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
 		"core.extensions.lastReadable", "core.extensions.observer", "core.extensions.refused",
 		"core.extensions.refusals", "core.roleState.appendCommit", "core.follower.seen",
+		"core.roleState.toldRoom", "message.Heartbeat.WitnessRoom",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{
 		"explore.machine.now", "core.Core.now", "explore.machine.written",

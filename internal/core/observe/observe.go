@@ -79,8 +79,8 @@ func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 
 // Follower holds a leader's measurements of one follower.
 type Follower struct {
-	// installed is the index up to which the follower may have received the log through a snapshot.
-	installed         raft.Index
+	// bypassed is the index up to which the follower may have received the log through a snapshot or a witness.
+	bypassed          raft.Index
 	log, apply        lagMeter
 	entries, forwards stream
 	// pingAt is when the next ping to the follower is due.
@@ -92,19 +92,18 @@ func NewFollower(now time.Duration) *Follower {
 	return &Follower{entries: stream{at: now}, forwards: stream{at: now}}
 }
 
-// Acknowledged records when the follower acknowledged the whole log, in reply to entries or a ping. It ignores a time
-// of 0.
+// Acknowledged records when the follower acknowledged entries or a ping. It ignores a time of 0.
 func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
 
 // Forwarded records when commands or a ping arrived from the follower. It ignores a time of 0.
 func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 
-// Installs records that the follower gets the log up to i with a snapshot, and not as entries.
-func (f *Follower) Installs(i raft.Index) { f.installed = max(f.installed, i) }
+// Bypassed records that the follower may get the log up to i without the leader's stream for entries.
+func (f *Follower) Bypassed(i raft.Index) { f.bypassed = max(f.bypassed, i) }
 
 // Measure updates the lag of a follower's log and state machine. It is called after each heartbeat reply.
 func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
-	if f.log.begun && p.Match > max(f.log.index, f.installed) {
+	if f.log.begun && p.Match > max(f.log.index, f.bypassed) {
 		f.entries = stream{true, now}
 	}
 	f.log.note(now, p.Match, log.Last)

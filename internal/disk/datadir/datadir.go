@@ -51,6 +51,24 @@ func (d Dir) files() vfs.FS {
 	return vfs.OS()
 }
 
+// replaceFile atomically and durably replaces a file at the top of the directory.
+func (d Dir) replaceFile(base string, data []byte) error {
+	files, name := d.files(), filepath.Join(d.Path, base)
+	_ = files.Remove(name + ".new") // a crash may have left this file; if it can't be removed, Create fails
+	f, err := files.Create(name + ".new")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := files.Rename(name+".new", name); err != nil {
+		return err
+	}
+	return files.SyncDir(d.Path)
+}
+
 // HasLog reports whether a log may have been created in the directory.
 func (d Dir) HasLog() bool {
 	_, err := d.files().List(filepath.Join(d.Path, logDir))

@@ -46,22 +46,7 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 }
 
 // SaveNotices atomically replaces the stored deletion and drain records.
-func (d Dir) SaveNotices(b notice.Board) error {
-	files, name := d.files(), filepath.Join(d.Path, noticesFile)
-	_ = files.Remove(name + ".new") // a crash may have left this file; if it can't be removed, Create fails
-	f, err := files.Create(name + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(notice.Encode(b), 0)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := files.Rename(name+".new", name); err != nil {
-		return err
-	}
-	return files.SyncDir(d.Path)
-}
+func (d Dir) SaveNotices(b notice.Board) error { return d.replaceFile(noticesFile, notice.Encode(b)) }
 
 // LifeInSnapshots returns the life ID in the newest snapshot of a stopped group, or 0 if there is none.
 func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {

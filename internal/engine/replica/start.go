@@ -172,6 +172,9 @@ func (r *Replica) boot() error {
 		r.opts.Transport.Unregister(r.opts.Group)
 		return fmt.Errorf("raft: the host has ended: %w", err)
 	}
+	if r.hasCheckpoint() {
+		r.Go(r.saveCheckpoints)
+	}
 	r.log.Info("raft: member has started", "applied", uint64(applied))
 	return nil
 }
@@ -211,6 +214,7 @@ func (r *Replica) coreOptions() core.Options {
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
 		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand,
+		Checkpoint:       r.loadCheckpoint(),
 		StrictMembership: r.opts.StrictMembership,
 		Seed:             random(), StartNonce: random(),
 		Replication:     r.opts.Replication,

@@ -3,56 +3,79 @@ package replica
 import (
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // admitRestore returns an error if a backup of the given size would fill the witness's log. A witness keeps the
 // backup's chunks while a non-witness voter lacks them. With the witness's log full, the restore could not finish, and
-// the group would refuse all commands. Only a leader has the information for this check.
+// the group would refuse all commands.
 func (r *Replica) admitRestore(ctx context.Context, size int64) error {
-	before := r.Status()
-	witness, log := health.WitnessLog(r.opts.ID, before.View.Status)
-	if witness == "" || size < log.Limit-log.Bytes {
+	v := r.currentView()
+	known := v.WitnessRoom.Limit > 0
+	hasWitness := slices.ContainsFunc(v.Configuration.Voters, func(p raft.Peer) bool { return p.Priority == raft.Witness })
+	if !hasWitness || known && v.WitnessRoom.Fits(size) {
 		return nil
 	}
-	// The backup fits only if the witness can discard chunks as they arrive. That depends on the other voters, so wait
-	// long enough to notice a voter that has just failed.
-	timeout := r.tuned.Load().ElectionTimeout
+	// The backup may fit only if the witness can discard chunks as they arrive. That depends on the other voters, so
+	// wait long enough to notice a voter that has just failed, and for the witness to report to a new leader.
 	select {
-	case <-time.After(2 * timeout):
+	case <-time.After(2 * r.ElectionTimeout()):
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-r.life.Done():
 		return context.Cause(r.life)
 	}
-	now := r.Status()
-	missing := missingFullVoters(&now, before.Commit, timeout)
-	// The missing voters and the witness together are not a majority.
-	if len(missing) < len(now.View.Configuration.Voters)/2 {
+	room := r.currentView().WitnessRoom
+	if room.Fits(size) || !room.Filling {
 		return nil
 	}
-	return fmt.Errorf("%w: the backup has %s, and the witness %s can keep only %s more for %s, which is down or "+
-		"behind; start or replace that voter, or raise the witness's --witness-limit (Snapshot.CatchUpBytes)",
-		raft.ErrDiskFull, health.Size(size), witness, health.Size(max(log.Limit-log.Bytes, 0)),
-		strings.Join(missing, " or "))
+	return fmt.Errorf("%w: the backup has %s, and the witness can keep only %s more for a full voter that is down "+
+		"or behind, which raftctl members names; start or replace that voter, or raise the witness's --witness-limit "+
+		"(Snapshot.CatchUpBytes)", raft.ErrDiskFull, health.Size(size), health.Size(max(room.Limit-room.Bytes, 0)))
 }
 
-// missingFullVoters returns the non-witness voters that the leader can't count on. Such a voter has been silent for
-// timeout, has no vote, or lacks the entry at index i.
-func missingFullVoters(s *Status, i raft.Index, timeout time.Duration) (ids []string) {
-	conf := &s.View.Configuration
-	for n, p := range s.View.Peers {
-		if s.LastHeard != nil {
-			p.LastHeard = s.LastHeard[n]
-		}
-		full := conf.IsVoter(p.ID) && !conf.IsWitness(p.ID)
-		if full && (p.LastHeard >= timeout || p.NoVote || p.Match < i) {
-			ids = append(ids, string(p.ID))
-		}
+// hasCheckpoint reports whether this member stores a [core.WitnessCheckpoint].
+func (r *Replica) hasCheckpoint() bool { return r.opts.Witness && r.opts.Dir != "" }
+
+// loadCheckpoint returns the stored checkpoint of a witness. A witness can run without one, so an error is only logged.
+func (r *Replica) loadCheckpoint() core.WitnessCheckpoint {
+	if !r.hasCheckpoint() {
+		return core.WitnessCheckpoint{}
 	}
-	return ids
+	k, err := r.dataDir().LoadCheckpoint()
+	if err != nil {
+		r.log.Warn("raft: the witness can't read its checkpoint, so its whole log counts toward its limit until "+
+			"the full voters are up; check the disk", "error", err)
+	}
+	return k
+}
+
+// saveCheckpoints stores a witness's checkpoint, if it has changed, once per election timeout and when the member stops.
+func (r *Replica) saveCheckpoints() {
+	var saved core.WitnessCheckpoint
+	failing := false
+	for stopped := false; !stopped; {
+		select {
+		case <-time.After(r.ElectionTimeout()):
+		case <-r.life.Done():
+			stopped = true
+		}
+		k := r.currentView().Checkpoint
+		if k == saved || k.Committed.Index == 0 {
+			continue
+		}
+		err := r.dataDir().SaveCheckpoint(k)
+		if err == nil {
+			saved = k
+		} else if !failing {
+			r.log.Warn("raft: the witness can't store its checkpoint, so after a restart it may reach its limit "+
+				"early; check the disk", "error", err)
+		}
+		failing = err != nil
+	}
 }
