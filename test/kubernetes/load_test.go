@@ -17,7 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const writePause = 50 * time.Millisecond
+const (
+	writePause = 50 * time.Millisecond
+	// maxPending bounds the writes that are not acknowledged yet. Without a bound, the retries of a short stall would
+	// overload a small machine for good. A write that is left out counts as failed.
+	maxPending = 200
+)
 
 // load is a client of the Service. It enqueues jobs with keys, in turn over a kept connection and a
 // new one. A write whose first attempt fails counts as failed, and is repeated until it succeeds.
@@ -117,9 +122,21 @@ func (l *load) during(f func()) {
 	var writes sync.WaitGroup
 	defer writes.Wait()
 	defer cancel()
+	pending := make(chan struct{}, maxPending)
 	writes.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			writes.Go(func() { l.enqueue(i%2, l.queues[i*7%len(l.queues)]) })
+			select {
+			case pending <- struct{}{}:
+				writes.Go(func() {
+					l.enqueue(i%2, l.queues[i*7%len(l.queues)])
+					<-pending
+				})
+			default:
+				l.mu.Lock()
+				l.sent++
+				l.failed++
+				l.mu.Unlock()
+			}
 			time.Sleep(writePause)
 		}
 	})

@@ -61,7 +61,9 @@ func newRelease(t *testing.T, name string) *release {
 	r.run("kubectl label namespace " + r.namespace + " pod-security.kubernetes.io/enforce=restricted")
 	t.Cleanup(func() {
 		r.report()
-		r.run("kubectl delete namespace --timeout=5m " + r.namespace)
+		// The pods must not wait for their grace period. Kubernetes may need minutes more to remove the namespace.
+		r.run("kubectl delete namespace --wait=false " + r.namespace)
+		r.awaitOutput("kubectl get pods -o name", "^$")
 	})
 	// The pods of all tests must fit on one small node.
 	r.set("resources: {requests: {cpu: 50m}}")

@@ -14,4 +14,4 @@ for example in queue tenants/server; do
 done
 $kube image rclone:1 "$K/conda/bin/rclone"
 go -C test test -c -vet=off -o "$K/out/test" ./kubernetes
-$kube in "$K/out/test" -inside -test.v -test.parallel 4 -test.timeout 100m "$@"
+$kube in "$K/out/test" -inside -test.v -test.parallel 2 -test.timeout 100m "$@"
