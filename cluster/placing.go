@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -120,9 +121,16 @@ func (p *placer) plan(
 	if len(due) == 0 {
 		return place
 	}
-	chooser := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] })
+	// A crashing process has the fewest replicas, so it would otherwise get every new group. It counts as working only
+	// if no group can be created without it.
+	crashing := p.repairLoop.Status().Crashing
+	steady := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] && !slices.Contains(crashing, id) })
+	fallback := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] })
 	for _, g := range due {
-		founders := chooser.Choose(p.opts.Replicas)
+		founders := steady.Choose(p.opts.Replicas)
+		if founders == nil {
+			founders = fallback.Choose(p.opts.Replicas)
+		}
 		if founders == nil {
 			break
 		}

@@ -293,3 +293,74 @@ func TestAStuckDrainMovesTheLeaders(t *testing.T) {
 		require.Equal(t, 6, w.votes("n3"))
 	})
 }
+
+// transfer makes a process the leader of a group.
+func (w *ward) transfer(name string, to raft.PeerID) {
+	w.t.Helper()
+	w.eventually(string(to)+" leads "+name, func() bool {
+		return slices.ContainsFunc(w.ids(), func(id raft.PeerID) bool {
+			n, runs := w.up[id].host.Group(w.up[id].dir.group(name).ID)
+			if !runs {
+				return false
+			}
+			_, err := n.TransferLeadership(w.minute(), to)
+			return err == nil
+		})
+	})
+}
+
+// A new leader needs more than an election timeout to report that a voter is down, so the first round finds no work.
+func TestRepairSurveysAgainAfterAnElection(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 3, 1, slowBeats)
+		w.start("n4")
+		require.NoError(t, operated{w.leader()}.Pause(w.minute(), true))
+		w.transfer("g0", "n2")
+		w.kill("n1")
+		time.Sleep(3 * deadAfter)
+
+		w.transfer("g0", "n3")
+		require.NoError(t, operated{w.leader()}.Pause(w.minute(), false))
+		w.eventually("n1 is replaced", func() bool { return w.votes("n1") == 0 })
+	})
+}
+
+func TestACrashingProcessGetsNoNewGroup(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 4, 1, slowBeats)
+		victim := w.leader().hostOpts.ID
+		w.eventually("the crashing process is replaced", func() bool {
+			w.kill(victim)
+			w.start(victim)
+			time.Sleep(deadAfter / 2)
+			return slices.Contains(w.status().Crashing, victim) && w.votes(victim) == 0
+		})
+		require.NoError(t, w.leader().Create(w.minute(), "new"))
+		require.Zero(t, w.votes(victim))
+	})
+}
+
+func TestAClusterServesAfterAllProcessesAreDrainedAndRestarted(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 3, 3, slowBeats)
+		all := w.ids()
+		for _, id := range all {
+			w.setState(id, notice.Drained)
+		}
+		w.kill(all...)
+		for _, id := range all {
+			w.start(id)
+		}
+		w.awaitObstacle("Add a process")
+		w.requireStill(deadAfter)
+		w.write()
+
+		for _, id := range all {
+			w.setState(id, notice.Active)
+		}
+		w.awaitOrder(all...)
+	})
+}

@@ -27,6 +27,10 @@ type round struct {
 	closing atomic.Bool // running steps may finish, but no new step starts
 	ended   chan bool   // receives the result of run
 	moved   moved
+
+	// unconfirmed is true if the survey found a leader that could not yet tell whether all members work, as after an
+	// election. Another round must follow, because no Pulse changes when that leader finds a member down.
+	unconfirmed bool
 }
 
 func (m *Loop) newRound(d Decision, listed roster) *round {
@@ -55,7 +59,7 @@ func (r *round) run(ctx context.Context) (settled bool) {
 	if ctx.Err() == nil {
 		r.publishResult(plan, err)
 	}
-	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.closing.Load()
+	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.unconfirmed && !r.closing.Load()
 }
 
 // plan surveys the processes, updates the directory group from their reports, and returns the repair plan.
@@ -92,6 +96,7 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	for _, p := range processes {
 		for _, g := range p.Groups {
 			seen[g.ID] = true
+			r.unconfirmed = r.unconfirmed || len(g.Unconfirmed) > 0
 		}
 	}
 	plan.Skipped = append(plan.Skipped, unseen(groups, seen)...)
