@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -159,5 +160,31 @@ func TestRelease7ForwardsRoutedCalls(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		require.Equal(t, 1, r.add(r.outsider, 1))
 		require.Equal(t, 1, r.sum(r.outsider))
+	})
+}
+
+// The leader may hand over to the drained process, and the next plan would transfer the leadership straight back.
+func TestDrainReachesTheOnlyFreeProcessBehindACutLink(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 3, 1, slowBeats)
+		w.start("n4")
+		w.awaitRegistered("n4")
+		w.transfer("g0", "n2")
+		w.cut("n2", "n4", transport.Link{Cut: true})
+		w.setState("n1", notice.Drained)
+		w.eventually("n1 is empty", func() bool { return w.votes("n1") == 0 })
+		w.write()
+	})
+}
+
+func TestNameIsReusedWithOneDirectionOfALinkCut(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r, _ := newSplitRig(t, slowBeats, quickDeaths)
+		r.net.SetLink(rigAddr(r.leader().hostOpts.ID), rigAddr("n5"), transport.Link{Drop: 1})
+		time.Sleep(2 * deadAfter)
+		r.recreateAcme()
+		require.Equal(t, 7, r.routedSum("n5", "acme"))
 	})
 }

@@ -88,8 +88,13 @@ func (j *job) run(ctx context.Context) error {
 		}
 		failed := s.To
 		if tried = append(tried, failed); !j.redirect(ctx, tried) {
-			j.targets.giveUp(*s)
-			j.replaceCutOffLeader(ctx, *s)
+			if j.replaceCutOffLeader(ctx, *s) {
+				// Retry at once, because the next plan may begin by transferring the leadership back.
+				err = j.attempt(ctx, *s)
+			}
+			if err != nil {
+				j.targets.giveUp(*s)
+			}
 			return err
 		}
 		j.phase("passing over " + string(failed) + ": " + err.Error())
@@ -97,15 +102,17 @@ func (j *job) run(ctx context.Context) error {
 }
 
 // replaceCutOffLeader transfers leadership after a cluster's repair has failed because the leader does not reach the
-// only target. The next plan can then succeed in spite of the cut link. Balancing alone is not worth a transfer.
-func (j *job) replaceCutOffLeader(ctx context.Context, s Step) {
+// only target. It reports whether the group has a new leader. Balancing alone is not worth a transfer.
+func (j *job) replaceCutOffLeader(ctx context.Context, s Step) bool {
 	if j.repair == nil || !j.cutOff {
-		return
+		return false
 	}
-	if g, err := j.inspect(ctx); err == nil && (j.processes.Leaves(s.From) || g.Down(s.From)) {
-		// If the transfer fails, the next plan fails in the same way and repeats the transfer.
-		_ = j.post(ctx, g.Leader, "transfer", url.Values{}, &struct{}{})
+	g, err := j.inspect(ctx)
+	if err != nil || !j.processes.Leaves(s.From) && !g.Down(s.From) {
+		return false
 	}
+	// If the transfer fails, the next plan fails in the same way and repeats the transfer.
+	return j.post(ctx, g.Leader, "transfer", url.Values{}, &struct{}{}) == nil
 }
 
 // redirect chooses another target for the first step, and reports whether it found one.
