@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,6 +105,19 @@ func TestRetiredProcessesKeepWritesAcknowledgedAfterDeletion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestVerdictWarnsOfWritesOnAStoppedRetiredProcess(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r, _ := outliveDeletion(t, (*rig).recreateAcme)
+		r.stop("n5")
+		r.eventually("the verdict warns of the writes", func() bool {
+			return slices.ContainsFunc(r.verdictAt("n1").Warnings, func(f node.HostFinding) bool {
+				return f.Member == "n5" && strings.Contains(f.Text, "may have the last writes")
+			})
+		})
+	})
 }
 
 func TestKeptReplicasDoNotClaimTheirNameInNewDirectory(t *testing.T) {

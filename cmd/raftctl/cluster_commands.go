@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
@@ -180,7 +181,18 @@ func (t *tool) drainProcess(
 			Changed: "yes", code: exitUnknown, partly: true,
 			Next: "the cluster continues the drain as soon as it can; repeat the command to wait for it"}
 	}
+	t.warnIfKept(ctx, c, id)
 	return t.done(string(id) + " " + goal)
+}
+
+// warnIfKept repeats the verdict's warning about kept replicas, because an operator erases a drained process next.
+func (t *tool) warnIfKept(ctx context.Context, c *clusterClient, id raft.PeerID) {
+	v, _ := c.verdict(ctx) // the drain has succeeded, even if this request fails
+	for _, w := range v.Health.Warnings {
+		if w.Member == id && w.Kind == clusterhealth.KindKept {
+			fmt.Fprintf(t.messages, "warning: %s %s\n", id, w.Text)
+		}
+	}
 }
 
 // warnIfSilent names the danger of a retirement unless the process answers. With --yes, no plan has named it.

@@ -178,6 +178,10 @@ func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 		ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
 		ctl(t, 0, "restore", file, "--group", name, "--yes", "--timeout", "1m")
 		require.Equal(t, want, s.notes())
+
+		// The retired process returns, and a drain must not suggest that its disk is empty.
+		s.start("n2")
+		ctlUntil(t, 0, "warning: n2 is retired, and keeps its replica", "drain", "n2", "--yes", "--timeout", "1m")
 	})
 }
 

@@ -206,6 +206,9 @@ func (j *viewBuilder) judgeProcesses() {
 		case p.State == adminjson.Up:
 		case p.State == adminjson.Failed:
 			j.problem(p.ID, health.Failed, "the process has failed: %s", j.reports[p.ID].Fault)
+		case !needed && p.Retired:
+			j.warn(p.ID, health.Silent, "is retired, and does not answer. No group needs it, but its data directory "+
+				"may have the last writes of groups that were deleted or replaced since it was retired")
 		case !needed:
 			j.warn(p.ID, health.Silent, "does not answer, and has no replicas")
 		case p.State == adminjson.Dead:

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// kindKept is the kind of the finding about a retired process that stores replicas of deleted groups.
-const kindKept = "kept"
+// KindKept is the kind of the finding about a retired process that stores replicas of deleted groups.
+const KindKept = "kept"
 
 // KeptAdvice describes a process with a kept replica. The process is the subject of the sentence.
 const KeptAdvice = "is retired, and keeps its replica of a deleted or replaced group, which may have acknowledged " +
@@ -25,7 +25,7 @@ func (j *viewBuilder) judgeKept() {
 			continue
 		}
 		f := adminjson.HostFinding{Groups: len(r.Kept),
-			Finding: newFinding(p.ID, kindKept, "%s. It keeps %s", KeptAdvice, health.Some(r.Kept, len(r.Kept)))}
+			Finding: newFinding(p.ID, KindKept, "%s. It keeps %s", KeptAdvice, health.Some(r.Kept, len(r.Kept)))}
 		for _, id := range r.Kept[:min(len(r.Kept), health.MaxExamples)] {
 			name, _ := j.stray(id)
 			f.Examples = append(f.Examples, raft.GroupID(name))
