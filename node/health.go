@@ -18,7 +18,8 @@ type Health struct {
 	// Leads is set if this member is the leader. Otherwise CanCommit, Spare and Unconfirmed are zero.
 	Leads bool
 	// CanCommit is set if a majority of the voters stores entries, and the leader commits and applies them. It is false
-	// while a witness leads, or while the witness's log is at its size limit.
+	// while entries take five election timeouts or more to commit, while a witness leads, or while the witness's log is
+	// at its size limit.
 	CanCommit bool
 	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
 	Spare int

@@ -200,8 +200,9 @@ func (j *judge) whyNoCommit() string {
 		return "the witness has reached its limit"
 	case !ballotbox.Agreed(&s.Configuration, stores):
 		return "fewer than a majority of the voters store entries"
-	case j.Seen.Commit.Stalled >= j.patience:
-		return fmt.Sprintf("entries have waited for %v", rounded(j.Seen.Commit.Stalled))
+	case j.Seen.Commit.Behind >= j.patience:
+		// An advancing commit index is not enough, because a new command waits for the whole backlog.
+		return fmt.Sprintf("entries have waited for %v", rounded(j.Seen.Commit.Behind))
 	case s.LacksState || max(j.Seen.Apply.Stalled, j.overdue, j.HostStalled) >= j.patience:
 		return "the leader makes no progress"
 	}

@@ -102,6 +102,41 @@ func TestProblemsOfAFollower(t *testing.T) {
 	}
 }
 
+func TestCanCommitDependsOnHowLongEntriesWait(t *testing.T) {
+	for name, test := range map[string]struct {
+		// The leader appends a backlog of entries at once. Then it appends and commits perSecond entries each second.
+		backlog, perSecond raft.Index
+		canCommit          bool
+	}{
+		"short backlog": {backlog: 40, perSecond: 10, canCommit: true},
+		"long backlog":  {backlog: 60, perSecond: 10},
+		"no progress":   {backlog: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, log := leaderOf("abc"), observe.Log{Last: 1, Commit: 1, Current: true}
+			var self observe.Self
+			var now time.Duration
+			nextVerdict := func() Verdict {
+				now += time.Second
+				self.In(1).Lead(now, log.Commit, log)
+				f.Seen.Apply, f.Seen.Commit = self.Lags(1)
+				return Judge(f)
+			}
+			require.True(t, nextVerdict().CanCommit)
+
+			log.Last += test.backlog
+			for second := range 4 * Patience {
+				log.Last += test.perSecond
+				log.Commit += test.perSecond
+				require.Equal(t, test.canCommit || second < Patience, nextVerdict().CanCommit, "after %d s", second)
+			}
+
+			log.Commit = log.Last
+			require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: 1}, nextVerdict())
+		})
+	}
+}
+
 func TestSpareVoterCount(t *testing.T) {
 	for voters, want := range map[string]int{"a": 0, "ab": 0, "abc": 1, "abcd": 1, "abcde": 2} {
 		require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: want}, Judge(leaderOf(voters)))
