@@ -14,7 +14,7 @@ func TestLongCompressionBesideARelease(t *testing.T) {
 		old, current := buildVersions(t, withWitnesses, "member")
 		dir := testdata(t, "service")
 		current.service = checkout(t).compile(t, ".", "member-compression",
-			filepath.Join(dir, "service.go"), filepath.Join(dir, "member.go"), filepath.Join(dir, "compression.go"))
+			filepath.Join(dir, "service.go"), filepath.Join(dir, "compression.go"))
 		u := &upgrade{t: t, old: old, new: current, members: membersOf("", newProcesses(t, 3)...)}
 		for _, m := range u.members {
 			m.start(old)

@@ -1,6 +1,19 @@
 package main
 
-import "github.com/jraft-go/jraft/transport/grpctransport"
+import (
+	"flag"
 
-// A program that is built with this file compresses.
-func init() { grpcOptions = append(grpcOptions, grpctransport.WithCompression()) }
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/grpctransport"
+)
+
+func main() {
+	flag.Parse()
+	o := memberOptions(grpctransport.WithCompression())
+	defer o.Transport.Close()
+	o.Peers = must(raft.ParsePeers(*peers))
+	n := must(node.Start(o))
+	serve(admin.Handler(n, everybody), handler(n, o.StateMachine.(*counters)), n.Stop)
+}

@@ -71,8 +71,6 @@ var (
 	logger    = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	everybody = admin.WithAuthorize(func(*http.Request) error { return nil })
 	snapshots = node.SnapshotPolicy{Keep: 1, TrailingEntries: 16}
-
-	grpcOptions = []grpctransport.Option{grpctransport.WithLogger(logger)}
 )
 
 const (
@@ -80,10 +78,10 @@ const (
 	electionTimeout = time.Second / 2
 )
 
-func memberOptions() node.Options {
+func memberOptions(more ...grpctransport.Option) node.Options {
 	return node.Options{
 		ID: raft.PeerID(*id), Cluster: cluster, Dir: *dir, StateMachine: newCounters(), Logger: logger,
-		Transport:       must(grpctransport.Listen(*addr, grpcOptions...)),
+		Transport:       must(grpctransport.Listen(*addr, append(more, grpctransport.WithLogger(logger))...)),
 		ElectionTimeout: electionTimeout, Snapshot: snapshots,
 	}
 }
