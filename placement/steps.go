@@ -241,7 +241,8 @@ func (j *job) transfer(ctx context.Context, g *balance.Group, to raft.PeerID) er
 	if m, ok := g.Member(to); !ok || m.Learner {
 		return fmt.Errorf("the plan is out of date: %s is not a voter", to)
 	}
-	if err := g.CheckHealth(g.Leader); err != nil {
+	// A cluster's repair also moves leaders off drained processes while a minority of the voters is unusable.
+	if err := g.CheckHealth(g.Leader); err != nil && (j.repair == nil || !g.CanElect(to)) {
 		return err
 	}
 	j.phase("transferring leadership")

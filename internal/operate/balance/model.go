@@ -189,6 +189,15 @@ func (g *Group) CheckHealth(leaving raft.PeerID) error {
 	return unsettled
 }
 
+// CanElect reports whether a voter can take over the leadership, even if other voters have problems. The voter must
+// be one of a majority of voters that work, and the group as a whole must have no problem.
+func (g *Group) CanElect(id raft.PeerID) bool {
+	works := func(id raft.PeerID) bool { return g.CheckTarget(id) == nil && !slices.Contains(g.Unconfirmed, id) }
+	working := filter(g.Voters(), func(m Member) bool { return works(m.ID) })
+	groupProblem := slices.ContainsFunc(g.Problems, func(p Problem) bool { return p.Member == "" })
+	return !groupProblem && works(id) && 2*len(working) > len(g.Voters())
+}
+
 // CheckTarget returns why a new replica should not replace a member yet, or nil.
 func (g *Group) CheckTarget(id raft.PeerID) error {
 	if i := slices.IndexFunc(g.Problems, func(p Problem) bool { return p.Member == id }); i >= 0 {

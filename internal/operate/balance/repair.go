@@ -95,12 +95,31 @@ func (c Cluster) Repair(goal Goal) Plan {
 	for _, g := range p.groups {
 		p.readdress(g)
 		p.planCleanup(g, "")
+		if g.skipped != nil && len(g.steps) == 0 && !goal.mayCauseCrashes(g) && p.transferSkipped(g) {
+			urgency[g] = handsOver
+		}
 	}
 	slices.SortStableFunc(p.groups, func(a, b *group) int { return urgency[b] - urgency[a] })
 	plan := p.plan()
 	plan.Repairs = slices.ContainsFunc(p.groups,
 		func(g *group) bool { return urgency[g] == missesVoter && len(g.steps) > 0 })
 	return plan
+}
+
+// transferSkipped plans to move the leadership of a group that can't be repaired now, if its leader should not lead and
+// a better voter can be elected. It reports whether it has planned a transfer.
+func (p *planner) transferSkipped(g *group) bool {
+	if !g.membersKnown() || g.HasWitness() || !p.shouldTransfer(g) {
+		return false
+	}
+	ids := filter(p.electable(g, ""), func(id raft.PeerID) bool { return g.CanElect(id) && !g.unusable(id) })
+	if len(ids) == 0 {
+		return false
+	}
+	to := slices.MinFunc(ids, func(a, b raft.PeerID) int { return p.leaders[a] - p.leaders[b] })
+	g.add(StepTransfer, g.Leader, to)
+	p.setLeader(g, to)
+	return true
 }
 
 // followGoal sets each process's state from the goal, overriding the drain records.

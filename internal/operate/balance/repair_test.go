@@ -172,3 +172,31 @@ func TestRepairDoesNotSpreadAGroupThatMayCauseCrashes(t *testing.T) {
 	require.Empty(t, plan.Steps)
 	require.Equal(t, []Skip{{"g0", errCrashesMost.Error()}}, plan.Skipped)
 }
+
+func TestDrainedLeaderHandsOverBesideAnUnusableVoter(t *testing.T) {
+	silent := Problem{Kind: health.Silent, Member: "n0"}
+	transfer := []Step{{Kind: StepTransfer, Group: "g0", From: "n2", To: "n1"}}
+	for _, tt := range []struct {
+		problems []Problem
+		want     []Step
+	}{
+		{[]Problem{silent}, transfer},
+		{[]Problem{{Kind: health.DiskFull, Member: "n0"}}, transfer},
+		{[]Problem{silent, {Kind: health.Behind, Member: "n1"}}, nil},
+		{[]Problem{silent, {Kind: health.DiskFull, Member: "n2"}}, nil},
+		{[]Problem{silent, {Kind: health.Diverged}}, nil},
+	} {
+		for _, dead := range [][]raft.PeerID{nil, {"n0"}} {
+			w := newWorld(rand.New(rand.NewPCG(1, 0)), 3, 3, 1)
+			g, goal := w.groups["g0"], w.goal(3)
+			g.Leader, g.Problems = "n2", tt.problems
+			goal.Dead, goal.States["n2"] = dead, notice.Drained
+			plan := w.cluster().Repair(goal)
+			require.Equal(t, tt.want, plan.Steps, tt.problems)
+			require.Len(t, plan.Skipped, 1)
+
+			g.Leader = "n1"
+			require.Empty(t, w.cluster().Repair(goal).Steps)
+		}
+	}
+}
