@@ -120,7 +120,9 @@ func (c operated) RepairStatus() *clusterhealth.RepairStatus {
 	if !s.Active {
 		return nil
 	}
-	out := &clusterhealth.RepairStatus{Dead: s.Dead, Crashing: s.Crashing, Partitioned: s.Partitioned}
+	out := &clusterhealth.RepairStatus{
+		Dead: s.Dead, Crashing: s.Crashing, Restarting: s.Restarting, Partitioned: s.Partitioned,
+	}
 	out.Repair = adminjson.Repair{
 		Waiting: s.Waiting, Obstacle: s.Obstacle, Pending: max(0, s.Pending-len(s.Moves)),
 	}

@@ -294,6 +294,37 @@ func TestAStuckDrainMovesTheLeaders(t *testing.T) {
 	})
 }
 
+func TestADrainMovesTheLeadersWhileAVoterIsDead(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 3, 3, slowBeats)
+		w.kill("n2")
+		time.Sleep(2 * deadAfter)
+		w.transfer("g0", "n3")
+		w.setState("n3", notice.Drained)
+		leads := func(n *node.Node) bool { return n.Status().Role == node.Leader }
+		w.eventually("n3 leads no group", func() bool {
+			return !slices.ContainsFunc(slices.Collect(w.up["n3"].host.Groups()), leads)
+		})
+		w.write()
+	})
+}
+
+func TestAProcessThatRestartsSlowlyIsNamedAndKept(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		w := newWard(t, 3, 1, slowBeats)
+		w.start("n4")
+		for range 7 {
+			w.kill("n3")
+			w.start("n3")
+			time.Sleep(2 * deadAfter)
+		}
+		require.Contains(t, findingKinds(w.verdictAt("n1").Warnings), "n3:restarts")
+		require.Equal(t, 1, w.votes("n3"))
+	})
+}
+
 // transfer makes a process the leader of a group.
 func (w *ward) transfer(name string, to raft.PeerID) {
 	w.t.Helper()

@@ -26,6 +26,9 @@ type Decision struct {
 	NoLeaders []raft.PeerID
 	// Crashing lists the processes that have been in a crash loop for DeadAfter, whether or not they answer now.
 	Crashing []raft.PeerID
+	// Restarting lists the processes that restart often, even if they become steady in between. It affects no plan,
+	// because polls can't distinguish a slow crash loop from an operator's restarts.
+	Restarting []raft.PeerID
 	// Gone lists the dead processes that have not answered once for DeadAfter. Only these may be forgotten: any other
 	// is likely to join again, and would then have no record of its crashes.
 	Gone []raft.PeerID
@@ -47,6 +50,9 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 		}
 		if q.NoLeaders {
 			d.NoLeaders = append(d.NoLeaders, q.ID)
+		}
+		if q.recentRestarts >= frequentRestarts {
+			d.Restarting = append(d.Restarting, q.ID)
 		}
 		if q.Heard {
 			d.Heard = append(d.Heard, q.ID)

@@ -193,3 +193,22 @@ func TestCrashLoopAndDeathAreNoPartition(t *testing.T) {
 	require.Equal(t, []raft.PeerID{"n2"}, d.Crashing)
 	require.Equal(t, []raft.PeerID{"n4"}, d.Dead)
 }
+
+func TestSlowCrashLoopIsOnlyReported(t *testing.T) {
+	for _, uptime := range []int{45, 120, 600} {
+		w := &Watch{}
+		for run := range uint64(10) {
+			after(w, 2, "o x o")
+			d := afterRun(w, uptime, "o o o", 1+run)
+			require.Empty(t, d.Crashing)
+			require.Empty(t, d.Dead)
+			if run < frequentRestarts {
+				require.Empty(t, d.Restarting)
+			} else {
+				require.Equal(t, []raft.PeerID{"n2"}, d.Restarting)
+			}
+		}
+		require.Empty(t, afterRun(w, int(restartMemory.Seconds()), "o o o", 10).Restarting)
+		require.Empty(t, afterRun(w, uptime, "o o o", 11).Restarting, "the count starts over")
+	}
+}

@@ -18,6 +18,8 @@ type Status struct {
 	Dead    []raft.PeerID `json:"dead,omitempty"`
 	// Crashing lists the processes that have been in a crash loop for DeadAfter.
 	Crashing []raft.PeerID `json:"crashing,omitempty"`
+	// Restarting lists the processes that restart often.
+	Restarting []raft.PeerID `json:"restarting,omitempty"`
 
 	Moves   []Move `json:"moves,omitempty"`   // steps in progress, sorted by group
 	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended

@@ -39,12 +39,22 @@ type Process struct {
 
 	// restarts counts the new runs of the process since it last answered for Watch.SteadyAfter.
 	restarts int
+	// recentRestarts counts the new runs of the process since For last reached restartMemory.
+	recentRestarts int
 	// lastRun is the Run of the last pulse that the process has sent. It is 0 until the first pulse.
 	lastRun uint64
 }
 
 // loopRestarts is the number of restarts that make a crash loop. An upgrade and its rollback take only two.
 const loopRestarts = 3
+
+const (
+	// frequentRestarts is the number of recent restarts that cause a warning. Two upgrades and their rollbacks take four.
+	frequentRestarts = 5
+	// restartMemory is how long a process must stay up, or stay silent, before its restarts are forgotten. It exceeds the
+	// five minutes for which Kubernetes delays the restart of a crashing container.
+	restartMemory = 15 * time.Minute
+)
 
 // loops reports whether the process keeps restarting, and has last started or stopped within the given time.
 func (p Process) loops(within time.Duration) bool {
@@ -84,15 +94,20 @@ func (w *Watch) See(processes []Process) {
 	w.before = now
 }
 
-// countRuns sets For, restarts and lastRun. A process may restart between two polls, without missing either.
+// countRuns sets For, lastRun and the restart counts. A process may restart between two polls, and answer both.
 func (w *Watch) countRuns(p *Process) {
 	before, seen := w.before[p.ID]
 	p.For, p.restarts, p.lastRun = 0, before.restarts, cmp.Or(p.Pulse.Run, before.lastRun)
+	p.recentRestarts = before.recentRestarts
 	if before.lastRun != 0 && p.lastRun != before.lastRun {
 		p.restarts++
+		p.recentRestarts++
 	}
 	if seen && p.Heard == before.Heard && p.Pulse.Run == before.Pulse.Run {
 		p.For = before.For + w.Interval
+	}
+	if p.For >= restartMemory {
+		p.recentRestarts = 0
 	}
 }
 

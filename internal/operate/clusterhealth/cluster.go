@@ -89,6 +89,8 @@ type RepairStatus struct {
 	Dead []raft.PeerID `json:"dead,omitempty"`
 	// Crashing lists the processes that are in a crash loop. Release 7 does not send it.
 	Crashing []raft.PeerID `json:"crashing,omitempty"`
+	// Restarting lists the processes that restart often. Release 7 does not send it.
+	Restarting []raft.PeerID `json:"restarting,omitempty"`
 	// Partitioned is true if so many processes are silent that repair has stopped.
 	Partitioned bool `json:"blind,omitempty"`
 }

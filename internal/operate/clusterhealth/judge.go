@@ -22,6 +22,7 @@ const (
 	kindOneZone   = "one-zone"
 	kindSettings  = "settings"
 	kindCrashing  = "crashing"
+	kindRestarts  = "restarts"
 	kindRetired   = "retired"
 )
 
@@ -195,7 +196,11 @@ func (j *viewBuilder) judgeProcesses() {
 				j.Replicas)
 		}
 		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)
-		switch crashing := slices.Contains(j.status.Crashing, p.ID); {
+		crashing := slices.Contains(j.status.Crashing, p.ID)
+		if !crashing && slices.Contains(j.status.Restarting, p.ID) {
+			j.warn(p.ID, kindRestarts, "has restarted often: see its log, and drain it if it keeps crashing")
+		}
+		switch {
 		case crashing && needed:
 			j.problem(p.ID, kindCrashing, "keeps crashing, and is to be replaced: see its log")
 		case crashing:
