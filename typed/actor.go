@@ -15,8 +15,9 @@ import (
 // actor is the part of a machine that acts on its own: it runs alarms, deliveries and background work. It is not
 // generic, so that it is compiled once. Each state is passed as a *S in an any.
 type actor struct {
-	app  *registry
-	view func(f func(state any)) error // see [machine.view]
+	app *registry
+	// view calls f with the state locked for reading. It is [machine.view].
+	view func(f func(state any)) error
 
 	// feeds holds the application's feeds. A feed is replaced by a copy when [FeedOf.WithDelivery] changes its
 	// deliveries.
@@ -28,10 +29,10 @@ type actor struct {
 	// refusing counts the attempts to delete the group that are waiting for events to be delivered. See RefuseCommands.
 	refusing atomic.Int32
 
-	// conf is never nil.
+	// conf holds parts of the last applied configuration, for use without a lock. It is never nil.
 	conf atomic.Pointer[configurationView]
-	// held and restored change only together with the state. held is true while side effects are on hold; see
-	// [Release]. restored is raft.SnapshotMeta.Restored.
+	// held is true while alarms, deliveries and background work are suspended; see [Release]. restored is the log index
+	// at which a backup was last restored, or 0. Both change only together with the state.
 	held     atomic.Bool
 	restored raft.Index
 
@@ -62,7 +63,8 @@ func (a *actor) group() string {
 	return a.name()
 }
 
-// now returns the time of the group.
+// now returns the timestamp that a new log entry would get, as far as this member knows. Without a member, it returns
+// the local clock's time.
 func (a *actor) now() time.Time {
 	if a.member == nil {
 		return time.Now().UTC()
@@ -142,11 +144,13 @@ const (
 	// quietTimeouts is how long a reader waits for a change before it checks that the member is in contact with its
 	// group.
 	quietTimeouts = 3
-	// contactTimeouts is how long that check may take: enough for an election, or two.
+	// contactTimeouts is how many election timeouts a member may take to confirm that it is in contact with its group.
+	// That leaves time for one or two elections.
 	contactTimeouts = 5
 )
 
-// quiet returns how long a reader waits for a change before it calls [actor.checkContact].
+// quiet returns how long a watch or a poll waits for a state change before it checks that the member is still in
+// contact with its group.
 func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.ElectionTimeout() }
 
 // checkContact returns an error unless the member keeps up with its group. It does not wake a quiescent group.
@@ -157,7 +161,8 @@ func (a *actor) checkContact(ctx context.Context) error {
 	return a.catchUp(ctx, node.MaxStale(a.quiet()))
 }
 
-// catchUp calls Node.Read with a timeout of contactTimeouts.
+// catchUp calls Node.Read to wait until this member's state is up to date. It gives up after contactTimeouts election
+// timeouts.
 func (a *actor) catchUp(ctx context.Context, opts ...node.ReadOption) error {
 	patience := contactTimeouts * a.member.ElectionTimeout()
 	limited, cancel := context.WithTimeout(ctx, patience)

@@ -65,10 +65,14 @@ type alarm struct {
 
 	// busySince is when the alarm began to fall behind its due work. It is zero while the alarm keeps up.
 	busySince time.Time
-	asked     time.Time // when the last command began, by the time of the group
-	rungFor   time.Time // the result of next before the last command
-	first     time.Time // when the first command for rungFor began
-	last      time.Time // when the last command ended
+	// asked is when the alarm's command was last proposed, on the clock that timestamps log entries.
+	asked time.Time
+	// rungFor is the due time for which the alarm's command was last proposed.
+	rungFor time.Time
+	// first is when the alarm's command was first proposed for the current due time, rungFor.
+	first time.Time
+	// last is when the latest proposal of the alarm's command returned.
+	last time.Time
 }
 
 // recheck is the longest wait before an alarm is checked again. A timer does not notice that the clock was set, or that
@@ -98,7 +102,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	switch {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
-	case due.After(a.asked.Add(-settle)): // the alarm keeps up, so batch more work into the next command
+	// The alarm has no backlog: this work became due around the previous command, or later. Pause briefly, so that the
+	// next command handles more work at once.
+	case due.After(a.asked.Add(-settle)):
 		pause, a.busySince = settle, time.Time{}
 	}
 	if pause -= time.Since(a.last); pause > 0 {

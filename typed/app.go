@@ -30,7 +30,7 @@ type registry struct {
 	queries  map[string]*method
 	schemas  schemas
 
-	// These change only in [registry.add].
+	// The following fields are modified only inside [registry.add], under mu, and never once a state machine exists.
 	alarms     []*CommandOf[struct{}, struct{}]
 	feeds      []*feed
 	duties     []duty // excludes the duties of feeds
@@ -51,13 +51,17 @@ type method struct {
 	// args and results encode the argument and the result.
 	args, results coder
 
-	shape    []byte // set for a query; see shapeOf
+	// shape describes a query's result type, so that a remote replica can check that its own type is compatible. It is
+	// nil for a command.
+	shape    []byte
 	replaces []predecessor
 	fallback *fallback // set by [Fallback], or nil
 	panics   panicLog
 	alarm    bool // it is the command of an [Alarm]
 	timed    bool // it is a [TimedQuery]
-	feed     int  // 1 + the index in registry.feeds of the feed that it polls, or 0
+	// feed is 0, unless this method is the query that polls a [Feed]. Then it is the feed's index in registry.feeds,
+	// plus 1.
+	feed int
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -171,11 +175,13 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 	return nil
 }
 
-// newMethod registers f.
+// newMethod registers f with app as a command or a query, depending on kind. It wraps f in code that decodes the
+// argument and encodes the reply.
 func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raft.Entry, A) (R, error), opts []Option) *method {
 	m := &method{name: name}
 	m.run = func(state any, e raft.Entry, encoded []byte, localTimes bool) ([]byte, error) {
-		var call struct { // one allocation
+		// Keep the argument and the result in one struct, so that they need only one heap allocation.
+		var call struct {
 			arg    A
 			result R
 		}

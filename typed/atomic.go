@@ -30,8 +30,9 @@ func Atomic() Option {
 	}}
 }
 
-// atomicMark is a pseudo-command that a program with [Atomic] lists in its schema. A new flag can't be used instead,
-// because release 7 ignores a schema that has an unknown flag.
+// atomicMark is a fake command name. A member lists it in the schema that it publishes, to tell the others that its
+// program uses [Atomic]. A flag would not work, because release 7 of this library ignores a schema with an unknown
+// flag.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }

@@ -64,7 +64,9 @@ func (c *callMeter) countTrialPanic(m *method) {
 // runCounted is [machine.run], and counts the command.
 func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
-	if err == nil && reply[0] != replyPanicked { // the trial has already counted the panic
+	// Don't count an entry that only records a panic. The panic was counted in the dry run, before the entry was
+	// proposed.
+	if err == nil && reply[0] != replyPanicked {
 		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
 	}
 	return reply, err

@@ -14,10 +14,11 @@ type ownCodec struct {
 	unmarshal func([]byte, any) error
 }
 
-// coder encodes the values of one type, which its methods take by pointer.
+// coder encodes and decodes the values of one type. Its methods take pointers to the values.
 //
-// Neither it nor [method] is generic. Generic code is compiled again for each argument and result type in each package
-// that has an application, so [CommandOf] and [QueryOf] only pass their values on.
+// To save compile time, coder and [method] are not generic, and [CommandOf] and [QueryOf] are thin wrappers around
+// them. Generic code would be compiled again for each argument and result type, in each package that defines an
+// application.
 type coder struct {
 	goType reflect.Type
 	own    *ownCodec // nil for the default codec

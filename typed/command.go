@@ -51,7 +51,8 @@ func Command[S, A, R any](
 // The outcome is that of this call. After [raft.NotAppended], an earlier call with the same key may
 // still have been applied.
 func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
-	call := struct { // one allocation
+	// Keep the argument and the result in one struct, so that they need only one heap allocation.
+	call := struct {
 		arg    A
 		result R
 	}{arg: arg}
@@ -68,10 +69,12 @@ func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 	return c.method.mustEncode(&arg, merged(opts))
 }
 
-// Decode returns the argument, if the data of an entry is this command. It is for a rafttest.Model,
-// and for node.Node.FollowLog. The log also has the commands that were refused, and each retry of a
-// command with a [Key]. Decode returns false for an [Atomic] command that was refused on trial, because that entry only
-// records the refusal.
+// Decode returns the argument in cmd, the data of a log entry, and reports whether the entry is a call of this command.
+// Use it in a rafttest.Model, or with node.Node.FollowLog. The log also contains commands that returned an error, and
+// each retry of a command with a [Key].
+//
+// Decode returns false for an [Atomic] command that failed in the dry run before it was proposed, because such an entry
+// only records the failure.
 func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 	if !c.method.decodeCommand(cmd, &arg) {
 		return *new(A), false

@@ -14,7 +14,7 @@ import (
 // This file does the work of the methods of [CommandOf]. Each arg and result is a pointer to a value of the command's
 // type. After an error the result may be partly decoded.
 
-// doCommand is [CommandOf.Do].
+// doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	err := m.doOrFallBack(ctx, to, arg, o, result)
 	if o.key != "" {
@@ -29,7 +29,7 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
 		// Clear the atomic flag, because the leader's process may run an older release that can't decode the flag. A
-		// newer leader sets the flag again when it runs the command on trial.
+		// newer leader sets the flag again in the dry run that it does before proposing the command.
 		cmd[flagsOffset] &^= flagAtomic
 		err = m.checkRouter(r)
 	}
@@ -120,8 +120,9 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome returns the last attempt's error, with the combined outcome of all attempts. The argument ended is the
-// context's error. Unless it is nil, the result wraps it too.
+// withOutcome builds the error of a command that was retried. It returns err, the last attempt's error, but with the
+// outcome of the earlier attempts if they may have been applied. The result also wraps ended, the context's error,
+// unless that is nil.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {
@@ -161,7 +162,8 @@ func (m *method) encode(arg any, key string) (cmd []byte, err error) {
 	}
 	head := e.append(make([]byte, 0, 256))
 	if cmd, err = m.args.appendWhole(head, arg); err == nil {
-		// In the log, an argument that can't be decoded would stop every member.
+		// Check that the argument can be decoded again. Once in the log, an undecodable argument would stop every
+		// member.
 		err = m.args.check(cmd[len(head):])
 	}
 	if err != nil {
@@ -170,7 +172,7 @@ func (m *method) encode(arg any, key string) (cmd []byte, err error) {
 	return cmd, nil
 }
 
-// mustEncode is [CommandOf.Encode].
+// mustEncode is the non-generic implementation of [CommandOf.Encode].
 func (m *method) mustEncode(arg any, o DoOption) []byte {
 	cmd, err := m.encode(arg, o.key)
 	if o.term != 0 || o.index != nil {
@@ -182,13 +184,13 @@ func (m *method) mustEncode(arg any, o DoOption) []byte {
 	return cmd
 }
 
-// decodeCommand is [CommandOf.Decode].
+// decodeCommand is the non-generic implementation of [CommandOf.Decode].
 func (m *method) decodeCommand(cmd []byte, arg any) (ok bool) {
 	e, err := decodeEnvelope(cmd)
 	return err == nil && string(e.name) == m.name && e.refusal == nil && m.args.decode(e.arg, arg) == nil
 }
 
-// decodeValue is [CommandOf.Result].
+// decodeValue is the non-generic implementation of [CommandOf.Result].
 func (m *method) decodeValue(value, result any) error {
 	if value == errEnded {
 		return applying.fail(m, raft.NotAppended, "%w", errEnded)

@@ -34,7 +34,8 @@ type comparer struct {
 	about time.Duration // average delay from a change to the comparison; 0 disables comparisons
 
 	mu sync.Mutex
-	// wait is this member's delay. It is between 0.5 and 1.5 times the field about.
+	// wait is how long this member waits after a state change before it starts a comparison. It is 0.5 to 1.5 times the
+	// average delay, comparer.about.
 	wait    time.Duration
 	begin   func() // called by the timer; nil while the member does not run
 	changed bool   // the state has changed since the last comparison began
@@ -43,7 +44,9 @@ type comparer struct {
 
 	pause     time.Duration // how long the last snapshot or digest blocked commands
 	ownDigest time.Duration // how long the state's own Digest method last blocked commands
-	restored  bool          // pause is only an upper bound, taken from a restore
+	// restored is true if comparer.pause was not measured, but estimated from the duration of a snapshot restore. The
+	// estimate is an upper bound.
+	restored bool
 }
 
 // CompareAfterChanges makes the members compare their states after each change, with a delay of 0.5 to 1.5 times about.
@@ -147,7 +150,8 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
 		return false
 	}
-	defer func() { _ = recover() }() // a digest would hit the same panic, and report it
+	// Ignore a panic in the user's encoding code. Computing the state's digest will hit the same panic, and report it.
+	defer func() { _ = recover() }()
 	copied, err := m.decodedCopy(ctx)
 	// Encode the state many times. A small Go map iterates in the same order seven times out of eight, so a few rounds
 	// could miss an unstable encoding.

@@ -9,24 +9,30 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// The library has two control commands, which every application accepts without registering them. Since release 8,
-// every schema lists them. So the leader rejects them while a member runs release 7, and their presence in a schema
-// shows that its program has release 8 or later.
+// These are the names of the control commands, which are built into every application since release 8 of this library.
+// A member lists them with its other commands in the schema that it publishes. So the leader rejects them while a
+// member runs release 7, and a schema that lists them identifies release 8 or later.
 const (
-	releaseName = bridge.ReleaseName // has no argument, see [Release]
-	trimName    = "\xc1trim"         // its argument is the path of a Log without a Feed, see [unfedLog]
+	// releaseName is the command that [Release] sends to resume alarms, deliveries and background work. It has no
+	// argument.
+	releaseName = bridge.ReleaseName
+	// trimName is the command that drops old events from a [Log] without a [Feed]. Its argument is the Log's field
+	// path; see [unfedLog].
+	trimName = "\xc1trim"
 )
 
 func isControl(name []byte) bool { return string(name) == releaseName || string(name) == trimName }
 
-// controlTypes are the entries of these commands in a schema.
+// controlTypes lists the library's built-in commands, in the form in which they are added to every application's
+// schema.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
-// knowsControl reports whether the schema's program knows the control commands, and the features added with them: held
-// groups, and [Event].History. A nil schema could not be decoded, and so is of a later release.
+// knowsControl reports whether the schema comes from release 8 or later of this library. That release added the
+// built-in control commands, [Release] and [Event].History. A nil schema was too new to decode, so the result is true.
 func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
 
-// applyOwn applies a command that does not reach the application, and reports whether c is one.
+// applyOwn handles c without calling the application if c is a built-in command, or an alarm while alarms are
+// suspended. It returns false for any other command.
 func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
@@ -39,11 +45,14 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl returns why a control command must not enter the log. Checking the members' schemas is not enough,
-// because a member of release 6 reports no schema.
+// admitControl returns an error if a built-in command must not enter the log, because some member may be too old to
+// apply it. The usual check against the members' schemas is not enough, because release 6 of this library publishes no
+// schema.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
-		return nil // any older member has already rejected the held state, and stopped
+		// Always allow [Release] in a group that is on hold. Any member too old for this command has already stopped,
+		// because it could not read the snapshot that set the hold.
+		return nil
 	}
 	return m.conf.Load().checkUpgraded()
 }
@@ -52,7 +61,8 @@ func (m *machine) admitControl(c *envelope) error {
 type configurationView struct {
 	life     uint64
 	recovery raft.LogID
-	// outdated lists the other members that have a state, and are not known to run release 8 or a later one.
+	// outdated lists the other members that are not known to run release 8 or later of this library. It omits
+	// witnesses, which have no state machine.
 	outdated []raft.PeerID
 }
 

@@ -53,7 +53,7 @@ func (m *machine) TypedResult(cmd []byte, value any) any {
 // TypedOnQuery registers f to be called for each query. Call it before a member uses the machine.
 func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
-// TypedQueryArgument decodes an argument that was passed to the function of TypedOnQuery.
+// TypedQueryArgument decodes the argument of the named query, as the callback of TypedOnQuery has received it.
 func (m *machine) TypedQueryArgument(name string, arg []byte) any {
 	return m.app.queries[name].args.decodeAny(arg)
 }

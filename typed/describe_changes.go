@@ -28,7 +28,8 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 	}
 }
 
-// TypedStoredCopy is [pack.StoredCopy] for a value that was passed to the function of TypedWatchMaps.
+// TypedStoredCopy returns a deep copy of a Map value, as the Map would return it after storing it; see
+// [pack.StoredCopy]. value must come from the callback of TypedWatchMaps.
 func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
 
 // TypedRefused reports whether value, a result of Apply, means that the command's method returned an error.

@@ -2,9 +2,10 @@ package typed
 
 import "github.com/jraft-go/jraft/raft"
 
-// These methods let package rafttest see the panics that the trials of an [Atomic] application find.
+// An [Atomic] application does a dry run (a trial) of each command before proposing it. The methods in this file let
+// package rafttest see the panics in those dry runs.
 
-// panicError is the refusal of a command that has panicked on trial.
+// panicError is the error for a command that was rejected because it panicked in the dry run before its proposal.
 type panicError struct {
 	error
 	found *trialPanic
@@ -15,8 +16,9 @@ func (e panicError) Unwrap() error { return e.error }
 // TypedPanic returns the quoted value of the panic, and its stack.
 func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.value, e.found.stack }
 
-// TypedTrial runs an entry on trial, for a machine that has no member to do that. The stack is nil unless the entry's
-// command would panic if it were applied next.
+// TypedTrial does a dry run of the entry's command, and returns the value and the stack of its panic. The stack is nil
+// if there is no panic. Package rafttest calls it for state machines without a member, which would normally do the dry
+// run.
 func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	c, command := m.lookUp(e.Data)
 	if command == nil || c.refusal != nil || !m.NeedsTrial(e.Data) {

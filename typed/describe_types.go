@@ -94,7 +94,8 @@ func (l listing) typeText(path string, s *pack.Shape) string {
 		for _, f := range s.Fields {
 			at := path + "." + quoteUnlessPlain(f.Name)
 			if l.values[at] = l.typeText(at, f.Shape); l.ownCodec && f.Tag != "" {
-				l.values[at] += " " + strconv.Quote(string(f.Tag)) // it may hold the stored name
+				// Include the struct tag, because a custom codec may take the field's stored name from it.
+				l.values[at] += " " + strconv.Quote(string(f.Tag))
 			}
 			if f.Shape.Always {
 				l.values[at] += "!"

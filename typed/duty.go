@@ -30,7 +30,8 @@ type duty struct {
 type step func(ctx context.Context) (idle time.Duration, err error)
 
 const (
-	// untilChange is the idle time of a duty that has nothing planned.
+	// untilChange is the idle time that a worker's step function returns if no work is scheduled. The worker then
+	// sleeps until the state changes.
 	untilChange = time.Duration(1<<63 - 1)
 	// settle is the minimum time between two checks that find no work. It limits a busy group to a hundred checks a
 	// second, instead of a check after each batch of commands.
@@ -41,7 +42,7 @@ const (
 	tolerated = time.Minute
 )
 
-// worker does one duty in one term.
+// worker runs one task of the leader, such as an alarm or the delivery of a feed's events, during one term.
 type worker struct {
 	member  bridge.Member[*node.Node]
 	term    raft.Term
@@ -49,7 +50,8 @@ type worker struct {
 	name    string
 	warning string
 	step    step
-	rest    time.Duration // minimum pause after a step that found no work; only steps change it
+	// rest is the minimum pause after a call of step that found no work. Only the step function modifies it.
+	rest time.Duration
 
 	mu       sync.Mutex
 	running  bool
@@ -170,7 +172,8 @@ func (w *worker) trouble() string {
 		return ""
 	}
 	backlog := w.backlog
-	// Replace the advice in w.backlog, which assumes that the group accepts the duty's command.
+	// If the group rejects the worker's command, say so in the warning. The usual text in w.backlog would mislead,
+	// because it assumes that the command is accepted.
 	if errors.Is(w.lastErr, raft.ErrVersion) {
 		backlog = "the group does not accept its command yet; finish the upgrade"
 	} else if final {
@@ -184,7 +187,8 @@ func (w *worker) trouble() string {
 	return text
 }
 
-// apply proposes a duty's command in the worker's term, and waits until it is applied.
+// apply proposes a command for an alarm or a feed, and waits until it is applied. The command is rejected if the term
+// is no longer the worker's.
 func apply[A any](ctx context.Context, w *worker, c *CommandOf[A, struct{}], arg A) error {
 	done, err := w.member.Pace(ctx)
 	if err != nil {

@@ -7,11 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errEnded is the answer to every call after [bridge.End]. The machine also stops taking snapshots, so the End entry
-// stays in the log and reaches every replica.
+// errEnded is the error of every call after the group has applied [bridge.End], the command that marks it as deleted.
+// The machine also stops taking snapshots, so that the End entry stays in the log and reaches every replica.
 var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
-// ends reports whether e is [bridge.End] or follows it, and records the end of the group.
+// ends marks the group as deleted if e is the command [bridge.End]. It reports whether the group is deleted, by e or by
+// an earlier entry.
 func (m *machine) ends(e *raft.Entry) bool {
 	if string(e.Data) == bridge.End {
 		m.ended.Store(true)
@@ -25,7 +26,9 @@ func (m *machine) Ended() bool { return m.ended.Load() }
 // AwaitBackup implements bridge.Staged.
 func (m *machine) AwaitBackup() {
 	m.staged.Store(true)
-	m.suspendBackground() // the backup may put the group on hold
+	// Run no background work until the backup is restored, because the backup may be marked to suspend all side
+	// effects.
+	m.suspendBackground()
 }
 
 // AwaitsBackup implements bridge.Staged.

@@ -16,15 +16,26 @@ const (
 	formatVersion = 1
 	flagsOffset   = len(commandMagic) + 1 // where a command has its flags
 
-	flagOwnCodec    = 1 << 0
-	flagKey         = 1 << 1             // commands only
-	flagAtomic      = 1 << 2             // commands only
-	flagExpiry      = 1 << 3             // a command has an [ExpiringKey], or a snapshot's group has had one
-	flagRefused     = 1 << 4             // commands only
-	flagOwnSnapshot = 1 << 1             // snapshots only
-	flagStaged      = 1 << 2             // snapshots only; see bridge.Staged
-	flagHeld        = format.TypedHeld   // snapshots only
-	flagInFile      = format.TypedInFile // snapshots only
+	flagOwnCodec = 1 << 0
+	// flagKey marks a command that has an idempotency key.
+	flagKey = 1 << 1
+	// flagAtomic marks a command whose changes are rolled back if it returns an error.
+	flagAtomic = 1 << 2
+	// flagExpiry marks a command with an [ExpiringKey], and the snapshots of a group that has ever applied such a
+	// command.
+	flagExpiry = 1 << 3
+	// flagRefused marks a command that failed in the dry run before its proposal. The entry contains the reply.
+	flagRefused = 1 << 4
+	// flagOwnSnapshot marks a snapshot written by the state's own Snapshot method.
+	flagOwnSnapshot = 1 << 1
+	// flagStaged marks the snapshot of a new group that still waits for a backup to be restored into it; see
+	// bridge.Staged.
+	flagStaged = 1 << 2
+	// flagHeld marks the snapshot of a group whose side effects are suspended until [Release].
+	flagHeld = format.TypedHeld
+	// flagInFile marks a snapshot whose stream ends after the flags. The content is in the snapshot's file
+	// format.TypedFile.
+	flagInFile = format.TypedInFile
 )
 
 // envelope is a command as it is in the log.
@@ -34,12 +45,14 @@ type envelope struct {
 	since    uint64
 	name     []byte
 	keyed    bool
-	key      hash   // valid if keyed
-	limits   limits // valid if keyed
-	arg      []byte
+	// key is the hash of the idempotency key. It is valid only if keyed is true.
+	key hash
+	// limits are the sender's [KeyLimits]. They are valid only if keyed is true.
+	limits limits
+	arg    []byte
 
-	// refusal is the reply of a command whose method has failed on trial, and is nil for any other command.
-	// The method is not called again for such an entry.
+	// refusal is the encoded failure of a command that failed in the dry run before its proposal, and is otherwise nil.
+	// Members that apply such an entry return this reply without calling the command's method.
 	refusal []byte
 
 	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.

@@ -61,7 +61,8 @@ func Fallback[A, R, OldA, OldR any](
 // fallback holds the arguments of [Fallback] in non-generic form.
 type fallback struct {
 	argType, resultType reflect.Type
-	// send sends the old command for a call of the new one, unless the old command can't serve that call.
+	// send converts the new command's argument, and sends the old command instead. sent is false if the old command
+	// can't express the request.
 	send func(ctx context.Context, to Target, arg any, o DoOption, result any) (sent bool, err error)
 }
 
@@ -84,9 +85,9 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	if m.fallback == nil || !isTooEarly(err) {
 		return err
 	}
-	// ErrVersion may have another cause than the command's version, such as a new field in the argument. The fallback
-	// would drop that field. So probe with an empty command that needs the same version. The probe is not appended to
-	// the log while the group's version is too low.
+	// Fall back only if the group's version is really too low. ErrVersion can also mean that a member lacks a new field
+	// of the argument, and the fallback would drop that field. To tell the cases apart, send an empty command that
+	// needs the same version. It is rejected, and not appended, while the version is too low.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
 		return m.do(ctx, to, arg, o, result) // the version may have risen just now
 	} else if !isTooEarly(probe) {

@@ -79,7 +79,9 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		err = errors.New("the function must return the address of a field of the state")
 	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
-	}) { // two feeds on one Log would remove each other's deliveries
+	}) {
+		// The Log stores the progress of deliveries, and a feed removes those that it does not know. So two feeds
+		// on one Log would remove each other's progress.
 		err = errors.New("another feed has this Log; one feed serves all readers and deliveries")
 	}
 	if err != nil {
@@ -150,7 +152,7 @@ func (f *FeedOf[T]) askForWholeCommands(ctx context.Context, to Target, p poll) 
 	return answer, err
 }
 
-// ask has a replica answer one poll.
+// ask sends one poll for events to a replica of the group, and decodes the answer.
 func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, error) {
 	var reply []byte
 	if routed := routerOf(to); routed != nil {

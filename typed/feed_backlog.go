@@ -21,7 +21,8 @@ var ErrUndelivered = bridge.ErrUndelivered
 type backlog struct {
 	// waiting counts the undelivered events, each once for every delivery that has yet to send it.
 	waiting atomic.Uint64
-	// full is the refusal of a command that appends events. It is nil while every delivery has room.
+	// full is the error with which the leader rejects commands that append events, while a delivery has too many unsent
+	// events. It is nil otherwise.
 	full atomic.Pointer[error]
 	// appenders is the set of commands (*method) that this member has seen append to the feed. A full backlog refuses
 	// only these commands, so a command that only raises the limit is still accepted. The set is empty after a restart,
@@ -37,8 +38,8 @@ type lackedDeliveries struct {
 	waiting uint64
 }
 
-// add adds to d the deliveries that l has recorded and that are not in known, and returns d. If d is nil, add allocates
-// it only when there is such a delivery.
+// add collects in d the deliveries whose progress is stored in l, but that this program has not registered. known lists
+// the registered deliveries. add returns d, and allocates a nil d only if there is something to collect.
 func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(known, p.name) >= 0 {
@@ -81,7 +82,9 @@ func (a *actor) feedsChanged(state any) {
 		for _, d := range f.deliveries {
 			p, _ := l.progressOf(d.name)
 			waiting += l.count() - p.count
-			if l.backlogShare(p) >= 1 && a.member != nil { // a simulation delivers nothing
+			// Reject further events once the backlog is full. Skip this in a simulation, where no member delivers
+			// events and the backlog would never shrink.
+			if l.backlogShare(p) >= 1 && a.member != nil {
 				full = new(a.fullBacklog(f, p.name, l.count()-p.count))
 			}
 		}
@@ -97,7 +100,8 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs is the text that warns an operator not to release a held group just to get rid of its undelivered events.
+// releaseActs is a warning for the operator of a group that was restored from a backup with its side effects suspended.
+// It explains why [Release] is a dangerous way to get rid of undelivered events.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {

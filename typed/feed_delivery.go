@@ -27,9 +27,11 @@ const sendTimeout = time.Minute
 // sendGrace is how long a member that stops waits for a sender that ignores its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the command with which a leader records the progress of its deliveries, and drops old events. It lists all
-// deliveries, so that the log keeps its events for a delivery that has not sent any yet. No receipt is sent before the
-// first event, so an unused feed can't stop a member of an earlier release.
+// receipt is the command with which the leader records how far each delivery has sent a feed's events. Applying it also
+// drops old events. It lists even the deliveries that have sent nothing yet, so that their events are kept.
+//
+// The leader proposes no receipt until the feed has an event. So adding an unused feed can't stop an older member that
+// does not know this command.
 type receipt struct {
 	Deliveries map[string]Cursor // how far each delivery has sent; empty if unchanged
 	Ended      []string          // deliveries that the program no longer has
@@ -44,7 +46,7 @@ func (f *feed) newReceipt() receipt {
 }
 
 func (r receipt) apply(l *eventLog) {
-	for name, cursor := range r.Deliveries { // order: the log keeps them sorted
+	for name, cursor := range r.Deliveries { // order: any map order works, because l sorts its deliveries by name
 		upTo, _ := cursor.position()
 		l.delivered(name, upTo)
 	}
@@ -101,9 +103,12 @@ type delivery struct {
 	feed   *feed
 	destination
 
-	current bool     // the state includes the receipts of earlier leaders
-	most    int      // maximum number of events in one call of send
-	owed    *receipt // the receipt for sent events that is not applied yet, or nil
+	// current is true once a linearizable read has ensured that the state includes the delivery progress recorded by
+	// earlier leaders.
+	current bool
+	most    int // maximum number of events in one call of send
+	// owed is the command that records the last sent batch as delivered. It is nil once that command has been applied.
+	owed *receipt
 }
 
 func (d *delivery) step(ctx context.Context) (time.Duration, error) {
@@ -121,7 +126,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
 		if d.actor.Held() {
-			return // a held backup has replaced the state since this step began
+			// Send nothing. Since this step began, a backup was restored that suspends deliveries.
+			return
 		}
 		l := d.feed.log(s)
 		history = d.actor.history()
@@ -151,8 +157,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	return 0, nil
 }
 
-// call calls the sender. A call that hangs is abandoned only after the term has ended, so a leader has one call at a
-// time.
+// call passes events to the user's send function. If that function hangs, call keeps waiting until the leader's term
+// has ended, so that calls never overlap within a term.
 func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
@@ -190,7 +196,8 @@ func (d *delivery) report(l *eventLog, p progress) {
 		oldest.Format(time.RFC3339), 100*share))
 }
 
-// cleaning returns the duty that proposes a receipt whenever [eventLog.needsCleaning] says so.
+// cleaning returns the leader's task that drops the feed's old events and updates its list of deliveries. The task
+// proposes a [receipt] command whenever [eventLog.needsCleaning] reports work.
 func (f *feed) cleaning() duty {
 	begin := func(a *actor, w *worker) step {
 		return func(ctx context.Context) (time.Duration, error) {
@@ -216,9 +223,11 @@ func (f *feed) cleaning() duty {
 	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
 }
 
-// needsCleaning reports whether a log has enough events to drop, or its recorded deliveries differ from the program's.
-// The next leader's program may have other deliveries. So a new delivery is recorded as soon as the log has an event. A
-// recorded delivery that this program lacks is ended only when its backlog is full.
+// needsCleaning reports in due whether the leader should propose a command to drop old events, or to update the
+// deliveries recorded in the log. ended lists the deliveries to remove.
+//
+// The next leader may run a program with other deliveries. So this program's deliveries are recorded as soon as the log
+// has an event, and a delivery unknown to this program is removed only when its backlog is full.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

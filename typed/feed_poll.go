@@ -22,11 +22,13 @@ type poll struct {
 	Wait   bool // block until there is an event, or the replica has confirmed that it is up to date
 }
 
-// polled is the result type with which the poll query is registered. The type must not change: it appears in the files
-// that rafttest.Schema writes for users, and a replica of release 7 accepts only a query of this shape.
+// polled is the declared result type of the query that polls a feed. It must not change, for two reasons. It appears in
+// the files that rafttest.Schema writes for users, and replicas on release 7 of this library accept the query only with
+// this result type.
 type polled Batch[[]byte]
 
-// pollAnswer is the answer to a [poll]. A reader of release 7 decodes it as a [polled], and skips the other fields.
+// pollAnswer is a replica's answer to a [poll] for events. Callers on release 7 of this library decode it as the older
+// type [polled], and ignore History and Partial.
 type pollAnswer struct {
 	Events  []Event[[]byte]
 	Cursor  Cursor
@@ -179,7 +181,8 @@ type readers struct {
 	mu       sync.Mutex
 	byPrefix map[string]*waiting
 	lengths  map[int]int // how many prefixes have each length
-	at       position    // no event up to here matches a waiting reader
+	// at is the log position up to which no event has matched the prefix of any waiting reader.
+	at position
 }
 
 // waiting represents all readers that wait for one prefix.
@@ -187,7 +190,8 @@ type waiting struct {
 	prefix string
 	count  int
 	woken  chan struct{}
-	at     position // no event up to here matches; valid once woken is closed
+	// at is the log position up to which no event has matched the prefix. It is valid once woken is closed.
+	at position
 }
 
 // add adds a reader that has reached the end of the log. The caller holds the machine's lock.
@@ -208,7 +212,8 @@ func (r *readers) add(prefix string, end position) *waiting {
 	return w
 }
 
-// remove returns the position that a reader has reached by waiting, and whether it was woken.
+// remove unregisters a waiting reader. It returns the log position up to which no event has matched the reader's
+// prefix, and whether the reader had been woken.
 func (r *readers) remove(w *waiting) (position, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -237,7 +242,9 @@ func (r *readers) notify(l *eventLog) {
 	if len(r.byPrefix) == 0 {
 		return
 	}
-	if !l.has(r.at) { // events were dropped or replaced, so all readers must check their cursors
+	// If events were dropped or replaced since the last call, wake all readers, so that they check whether their
+	// cursors are still valid.
+	if !l.has(r.at) {
 		for _, w := range r.byPrefix {
 			r.wake(w)
 		}

@@ -20,7 +20,7 @@ import (
 // maxSchemaBytes is the core's limit on a schema. That is enough for about a thousand fields.
 const maxSchemaBytes = 6000
 
-// schema is a [raft.Schema].
+// schema is a decoded [raft.Schema]. It describes the commands and types that a member's program can decode.
 type schema struct {
 	data  string
 	flags byte // the flags of the program's snapshots
@@ -33,8 +33,10 @@ type schema struct {
 type schemas struct {
 	own *schema // set when the application is sealed
 
-	mu     sync.Mutex
-	others map[string]*schema // nil for one that can't be decoded
+	mu sync.Mutex
+	// others caches the decoded schemas of other programs, keyed by their encoding. The value is nil for a schema that
+	// can't be decoded.
+	others map[string]*schema
 }
 
 // newSchema returns the schema of an application. If the schema is too large, newSchema omits types until it fits:
@@ -71,7 +73,8 @@ func (r *registry) newSchema() *schema {
 	return s
 }
 
-// find returns the decoded schema for data, or nil if a later release has written it.
+// find decodes the schema in data, using a cache. It returns nil if the format is unknown, which means that a later
+// release of this library has written it.
 func (all *schemas) find(data string) *schema {
 	if data == all.own.data {
 		return all.own
@@ -102,7 +105,9 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
 		if len(cmd) == 0 || string(cmd) == bridge.End ||
 			wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
-			return nil // a barrier, the end of the group, or a command of the wrapper
+			// There is nothing to check in an empty command, in the command that deletes the group, or in a command
+			// meant for a state machine that wraps this one.
+			return nil
 		}
 		c, err := decodeEnvelope(cmd)
 		if err != nil {
@@ -116,13 +121,16 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			// The member was rolled back to an older release, and has only just reported its schema.
+			// The group accepts expiring idempotency keys, but this schema's member can't decode them. That member was
+			// downgraded, and has only just reported its schema.
 			return errNoExpiry
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}
-		if s == nil || c.since > uint64(version) { // every release answers a command of a later version with replyEarly
+		// Accept the command unchecked if the schema is too new to decode, or if the command needs a higher version
+		// than the group has. In the second case no member runs the command: every release answers with replyEarly.
+		if s == nil || c.since > uint64(version) {
 			return nil
 		}
 		if err = m.app.checkCommand(s, &c); err != nil && s == all.own {
@@ -132,7 +140,8 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 	}
 }
 
-// checkCommand returns why a program with a schema would stop at a command, or misread it.
+// checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would
+// misread it.
 func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	if len(c.name) == 0 || !s.outline.Has(c.name) {
 		return fmt.Errorf("there is no command %.255q", c.name)
@@ -146,7 +155,9 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:
 		err = s.outline.Check(c.name, c.arg)
-	case own == nil || r.codec == nil: // the check against this member's own schema rejects the command
+	// This member lacks the command or its codec, so it can't check the argument. It rejects the command anyway when it
+	// checks it against its own schema.
+	case own == nil || r.codec == nil:
 	case s == r.schemas.own:
 		err = own.args.checkForeign(nil, c.name, c.arg)
 	default:

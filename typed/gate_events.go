@@ -7,8 +7,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// The state's outline describes a Log only as bytes. So a schema also has the type of each feed's events, and the
-// events get the same checks as the rest of the state.
+// The schema that a member publishes describes a Log field of the state only as opaque bytes. So the schema lists the
+// event type of each feed separately. This file uses those types to give events the same compatibility checks as the
+// rest of the state.
 
 // eventsName returns the name under which a schema has the type of a feed's events.
 func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
@@ -27,8 +28,8 @@ func (r *registry) eventsOf(state any) (all []feedEvents) {
 	return all
 }
 
-// checkEvents returns why a program with this schema could not read all events. A schema of release 7 has no event
-// types, and passes.
+// checkEvents returns an error if a program with the schema s could not decode one of the events. Schemas from release
+// 7 of this library list no event types, so they always pass.
 func (s *schema) checkEvents(all []feedEvents) error {
 	for i := range all {
 		if name := eventsName(all[i].feed); s.outline.Has(name) {

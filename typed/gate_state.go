@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// A canary is a member that is upgraded before the others. It applies the same commands, but its state type may lack a
-// field, or have a field that the others can't read. The canary must not save such a state in a snapshot. A rollback
-// then restores the last snapshot of the earlier program, and replays the log.
+// This file makes it safe to downgrade a member that was upgraded before the others (a canary). The canary's state type
+// may lack a field, or have a field that the older program can't read. The canary takes no snapshot of such an
+// incompatible state. So after a downgrade, the older program can restore its last snapshot, and replay the log.
 
 // otherPrograms lists the members of a group whose schemas differ from this member's. It is immutable.
 type otherPrograms struct {
@@ -30,7 +30,8 @@ type otherProgram struct {
 	earlier bool // this program was in the group before this member's program
 }
 
-// otherPrograms returns the other programs in a configuration. There are none for a machine without a member.
+// otherPrograms returns the members in conf whose schemas differ from this member's, grouped by schema. The result is
+// empty if self is "", which means that no member runs the state machine.
 func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
 	if self == "" {
 		return otherPrograms{}
@@ -54,10 +55,10 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 	return others
 }
 
-// checkSaved returns an error if a state must not be saved or compared, because at least half of the voters run earlier
-// programs that are incompatible with it. Fewer than half are ignored, because otherwise one lost member would keep the
-// others from compacting their logs. Later programs are ignored too, so that a member which is upgraded first blocks
-// nobody.
+// checkSaved returns an error if no snapshot or digest of the state may be written, because at least half of the voters
+// run older programs that are incompatible with the state. A smaller minority does not prevent snapshots, or one lost
+// member could keep the others from compacting their logs. Newer programs are ignored, so that the first upgraded
+// member blocks nobody.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
@@ -69,7 +70,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 		if err == nil {
 			err = p.checkEvents(events)
 		}
-		// Even one member that can't encode this state would seem to have diverged.
+		// Refuse a digest if even one older member can't represent this state. That member's digest would differ, so it
+		// would seem to have diverged.
 		incomparable := digest && err != nil && encoded.draft != nil
 		if err == nil {
 			err = o.own.checkKeeps(p.schema, events)
@@ -97,8 +99,8 @@ func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents
 	return nil
 }
 
-// checkState returns why a program with this schema could not restore a snapshot with those flags.
-// The state is nil if it has saved itself.
+// checkState returns an error if a program with the schema s could not restore a snapshot with the given header flags
+// and state. state is nil if the user's own Snapshot method writes the snapshot.
 func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
 	case flags&flagExpiry != 0 && !s.knowsControl():

@@ -8,10 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// history returns [Event].History. The caller holds the machine's lock. The result is a hash of the values that change
-// when a group loses or repeats its past. An import or a new bootstrap changes the life ID. A forced recovery changes
-// the configuration's recovery entry. A restore in place changes raft.SnapshotMeta.Restored. None of these is part of
-// the state, so members of release 7 can share a group with later ones.
+// history computes [Event].History, which must change whenever the group may have lost or repeated entries. The caller
+// holds the machine's lock.
+//
+// It hashes three values: the group's random ID, which an import or a new bootstrap changes; the entry of the last
+// forced recovery; and the index of the last restore of a backup. None of them is stored in the application's state, so
+// the state stays compatible with members on release 7 of this library.
 func (a *actor) history() string {
 	conf := a.conf.Load()
 	var b []byte
@@ -22,10 +24,12 @@ func (a *actor) history() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// NotesRestore implements bridge.RestoreNoter. A member of release 7 drops the record of a restore with its next
-// snapshot. After its upgrade, that member would forever compute a different [Event].History than the others, so
-// History would change with each election. Therefore a restore is recorded only if the group has schemas, which release
-// 7 introduced, and no member runs release 7.
+// NotesRestore implements bridge.RestoreNoter. It reports whether the index of a backup's restore may be recorded. That
+// requires that members publish schemas, as they do since release 7 of this library, and that all schemas are from
+// release 8 or later.
+//
+// A member on release 7 would forget the index at its next snapshot. Even after an upgrade, it would compute a
+// different [Event].History than the others, so History would change with the leader.
 func (m *machine) NotesRestore(c raft.Configuration) bool {
 	return len(c.Schemas) > 0 && !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return !m.app.schemas.find(s.Data).knowsControl()

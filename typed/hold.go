@@ -9,14 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A held group runs no alarms, deliveries or background work. The hold is part of the replicated state. A flag in a
-// snapshot's header sets it, so it arrives together with a backup, and every later snapshot keeps it. The release
-// command clears it.
+// A backup can be restored on hold, which means that the group runs no alarms, deliveries or background work. The hold
+// is part of the replicated state: it is a flag in the header of the backup, and of every later snapshot. The command
+// that [Release] sends clears the flag.
 
-// Release lets a held group act: its alarms ring, its events are delivered, and its background work starts. All that
-// has become due since the backup happens at once.
+// Release resumes the side effects of a group that was restored from a backup on hold: its alarms ring, its events are
+// delivered, and its background work starts. Everything that has become due since the backup happens at once.
 //
-// A group is held if its backup was imported or restored with raftctl's flag --hold, or through snapshot.HoldExport.
+// A group is on hold if its backup was imported or restored with raftctl's flag --hold, or through snapshot.HoldExport.
 // Release changes nothing in any other group, so it is always safe to call again.
 func Release(ctx context.Context, to Target) error {
 	r, err := to.Apply(ctx, []byte(bridge.Release))
@@ -29,15 +29,17 @@ func Release(ctx context.Context, to Target) error {
 // Held implements bridge.Holdable.
 func (a *actor) Held() bool { return a.held.Load() }
 
-// setHeld is called with the state locked for writing, so a duty sees the hold together with the state.
+// setHeld records whether the group's side effects are suspended. The caller holds the state's write lock, so that
+// alarms and deliveries see the flag and the state change together.
 func (m *machine) setHeld(held bool) {
 	if m.held.Store(held); !held && !m.AwaitsBackup() {
 		m.resumeBackground()
 	}
 }
 
-// skipHeldAlarm skips the command of an alarm in a held group. The leader of a held group proposes no alarms. But an
-// alarm that was proposed before a held backup was restored may be applied after that restore.
+// skipHeldAlarm returns an empty result and true if c is an alarm's command while side effects are suspended (held).
+// The leader proposes no alarms during a hold. But an alarm proposed earlier may be applied after the restore that
+// began the hold.
 func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false
@@ -50,8 +52,8 @@ func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	return nil, false
 }
 
-// unlessHeld returns a step that does nothing while the group is held. The release changes the state, which wakes
-// the worker.
+// unlessHeld wraps next so that it does nothing while the group's side effects are suspended. [Release] counts as a
+// state change, and so wakes the worker again.
 func (a *actor) unlessHeld(w *worker, next step) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		if a.Held() {
@@ -62,7 +64,8 @@ func (a *actor) unlessHeld(w *worker, next step) step {
 	}
 }
 
-// heldWarning returns the warning of a held group's leader, or nothing.
+// heldWarning returns a health warning if this member is the leader and the group's side effects are suspended.
+// Otherwise it returns nil.
 func (a *actor) heldWarning() []bridge.Warning {
 	if !a.Held() || a.member.Node().Status().Role != node.Leader {
 		return nil

@@ -33,7 +33,8 @@ type keyTable struct {
 	keyList
 	// numbers maps each key to the sequence number of its record. It may still have some expired keys.
 	numbers map[hash]uint64
-	first   uint64 // the number of records[0]
+	// first is the sequence number of records[0], the oldest unexpired key.
+	first uint64
 	// indexed holds the expired records whose keys may still be in the map numbers, followed by all unexpired records.
 	indexed      []keyRecord
 	replyBytes   uint64
@@ -50,7 +51,8 @@ type keyList struct {
 
 type keyRecord struct {
 	key, command hash
-	at           int64 // in Unix milliseconds
+	// at is the time of the command's log entry, in Unix milliseconds.
+	at int64
 }
 
 // sweepKeys is how many expired keys one command deletes from the map. Deleting a million keys at once would block
@@ -64,7 +66,8 @@ func (t *keyTable) expire(now int64) {
 		n++
 	}
 	if n == len(t.records) {
-		*t = keyTable{keyList: keyList{keep: t.keep}} // gives the memory back
+		// All keys have expired. Reset the table to free its memory.
+		*t = keyTable{keyList: keyList{keep: t.keep}}
 		return
 	}
 	t.records, t.first = t.records[n:], t.first+uint64(n)
@@ -72,7 +75,8 @@ func (t *keyTable) expire(now int64) {
 
 	swept := min(len(t.indexed)-len(t.records), sweepKeys)
 	for _, r := range t.indexed[:swept] {
-		if t.numbers[r.key] < t.first { // otherwise the key was used again
+		// Delete the expired key from the index, unless a newer command has used the same key since.
+		if t.numbers[r.key] < t.first {
 			delete(t.numbers, r.key)
 		}
 	}
@@ -190,7 +194,8 @@ func (t *keyTable) readRecord(r *bufio.Reader) error {
 	record := keyRecord{hash(b), hash(b[size:]), int64(binary.LittleEndian.Uint64(b[2*size:]))}
 	_, _ = r.Discard(len(b))
 	n, err := binary.ReadUvarint(r)
-	var reply strings.Builder // not preallocated, because n may be corrupt
+	// Don't preallocate n bytes for the reply, because a corrupt snapshot could claim a huge length.
+	var reply strings.Builder
 	for err == nil && n > 0 {
 		b, err = r.Peek(int(min(n, uint64(r.Size()))))
 		reply.Write(b)

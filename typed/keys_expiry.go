@@ -10,20 +10,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file decides whether a command carries the expiry of its key.
+// This file decides whether a command includes the expiry time of its idempotency key; see [ExpiringKey].
 //
-// The expiry is in the command, and is compared with the time of the entry. So all members agree on it, also when they
-// replay, and no delay or wrong clock lets a command run after its key was forgotten.
+// Members compare the expiry in the command with the time of its log entry. So they all reach the same result, also in
+// a replay, and no delay or wrong clock lets a command run after its key was forgotten.
 //
-// Members of release 9e341301 can't decode such a command. While a group may have such a member, the leader rejects the
-// command, and Do resends it with an ordinary key. The resent command carries the mark envelope.expiryOmitted, which
-// old members ignore. If that command is delayed until the group has begun to forget keys early, the mark causes it to
-// be rejected too.
+// Release 7 of this library can't decode a command with an expiry. While a member may run that release, the leader
+// rejects the command. Do then resends it with an ordinary key and the mark envelope.expiryOmitted, which old members
+// ignore. Once the group has begun to use expiries, it rejects a delayed command with that mark, because another
+// attempt may have run and been forgotten.
 
 var (
 	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
 	errNoExpiry   = errors.New("it does not understand keys that expire early")
-	// errNeedsExpiry is the error for replyNeedsExpiry.
+	// errNeedsExpiry means that a command omitted its key's expiry for the sake of old members, but the group now uses
+	// expiries. The command must be resent with the expiry.
 	errNeedsExpiry = fmt.Errorf("%w: the group was upgraded while the command was on its way", raft.ErrVersion)
 )
 
@@ -44,7 +45,8 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	}
 	if mayTakeExpiry(to) {
 		err := send(o.expires)
-		// A leader of 9e341301 refuses the command with ErrFormat.
+		// Go on to resend the command without the expiry only if it was rejected because of an old member. The error is
+		// then ErrVersion, or ErrFormat if the leader itself runs release 7 of this library.
 		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
 			return err
 		}
@@ -56,8 +58,9 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	return err
 }
 
-// mayTakeExpiry reports whether to send a command with an expiry to a target. For a single group, the check only avoids
-// a rejection. For a cluster it is required, because one group's leader does not know the other processes.
+// mayTakeExpiry reports whether the target is expected to accept an idempotency key with an expiry. For a single group,
+// the check only saves a rejection by the leader. In a cluster it is required: all processes must support expiries, and
+// one group's leader does not know them all.
 func mayTakeExpiry(to Target) bool {
 	if r := routerOf(to); r != nil {
 		return r.KeysMayExpire()

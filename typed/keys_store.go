@@ -20,8 +20,8 @@ type keyStore struct {
 	ordinary keyTable
 	// expiring has a table for each lifetime in use, the shortest first. None of them is empty.
 	expiring []keyTable
-	// usesExpiry is true once a command with an expiry has been applied. Members of release 9e341301 stop at that
-	// command, so they never reach such a state.
+	// usesExpiry is true once a command with an [ExpiringKey] has been applied. Members on release 7 of this library
+	// can't decode such a command, and stop instead of applying it.
 	usesExpiry bool
 }
 
@@ -31,15 +31,18 @@ const (
 	longestLifetime  = 3584 * 1000
 )
 
-// roundLifetime rounds milliseconds up to a number of seconds with three significant bits: 8, 10, 12, 14, 16, 20 and so
-// on. That wastes at most a quarter of the room, and leaves 36 tables to search at worst. It is part of the format.
+// roundLifetime rounds a key's lifetime up to 8, 10, 12, 14, 16, 20, ... seconds, the numbers with three significant
+// bits. The argument and the result are in milliseconds. Each rounded lifetime has its own table of keys, so a lookup
+// searches at most 36 tables, and at most a quarter of the capacity is wasted. The rounding is part of the stored
+// format.
 func roundLifetime(millis uint64) uint64 {
 	seconds := (max(millis, shortestLifetime) + 999) / 1000
 	step := uint64(1) << (bits.Len64(seconds) - 3)
 	return (seconds + step - 1) / step * step * 1000
 }
 
-// lifetime returns the lifetime of the table for a command's key, or 0 if the key is an ordinary one.
+// lifetime returns how many milliseconds to keep the idempotency key of c: the time until its expiry, rounded up. It
+// returns 0 if the expiry is missing or too far away, in which case the key is stored like an ordinary [Key].
 func lifetime(c *envelope, now int64) uint64 {
 	if c.expires == 0 || c.expires-now > longestLifetime {
 		return 0
@@ -83,7 +86,8 @@ func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 		if r, known := s.expiring[i].find(c.key); known {
 			forgottenAt := r.at + int64(s.expiring[i].keep)
 			if c.expires != 0 && c.expires <= forgottenAt {
-				return forever // by the time that the key is forgotten, the command has expired
+				// The command can never run again: once its key is forgotten, the command is rejected as expired.
+				return forever
 			}
 			return max(time.UnixMilli(forgottenAt).Sub(now), 0)
 		}
@@ -97,15 +101,16 @@ func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	return -1
 }
 
-// answer returns the reply to a command with a key that must not run, or nil.
+// answer returns nil if a command with an idempotency key should run. Otherwise it returns the reply to give instead,
+// such as the stored result for a retry, or a rejection because the key has expired or the store is full.
 func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 	if reply := s.recall(r.key, r.command); reply != nil {
 		return reply
 	}
 	switch {
 	case c.expiryOmitted && s.usesExpiry:
-		// Another attempt of this request may have been applied with an expiring key, which the group may have
-		// forgotten since.
+		// Make the caller resend the command with its key's expiry. Running it now could apply the request twice:
+		// another attempt may have run with the expiry, and its key may already be forgotten.
 		return []byte{replyNeedsExpiry}
 	case c.expires != 0 && r.at > c.expires:
 		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
@@ -175,7 +180,8 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	for i := range s.expiring {
 		at = max(at, s.expiring[i].fewerAt(1))
 	}
-	for i := range s.expiring { // one table alone may make enough room
+	// Look for an earlier time: the keys that expire from a single table may be enough to bring the total below n.
+	for i := range s.expiring {
 		t := &s.expiring[i]
 		if others := count - uint64(len(t.records)); others < n {
 			at = min(at, t.fewerAt(n-others))
@@ -216,7 +222,7 @@ func (s savedKeys) write(w *bufio.Writer) {
 	}
 }
 
-// readKeyStore reads the keys of a snapshot with those flags.
+// readKeyStore reads the idempotency keys from a snapshot. flags are the flags in the snapshot's header.
 func readKeyStore(r *bufio.Reader, flags byte) (s keyStore, err error) {
 	s.usesExpiry = flags&flagExpiry != 0
 	if s.ordinary, err = readKeys(r); err != nil || !s.usesExpiry {

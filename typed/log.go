@@ -100,13 +100,13 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 // valueType says how the values of events are written.
 type valueType struct {
 	packed *pack.Type
-	// outline has the type under the empty name.
+	// outline is used to check that stored events fit the event type. It contains only that type, under the name "".
 	outline *pack.Outline
 }
 
 var eventTypes sync.Map // a *valueType for each reflect.Type
 
-// eventType returns how the values of events are written, or why they would not survive.
+// eventType returns the compiled encoding of the event type T, or an error if encoding and decoding could change a T.
 func eventType[T any]() (*valueType, error) {
 	goType := reflect.TypeFor[T]()
 	if t, known := eventTypes.Load(goType); known {
@@ -128,8 +128,9 @@ type Cursor string
 // position is a parsed [Cursor].
 type position struct {
 	count uint64 // number of events up to here
-	// stamp distinguishes the last event from another event with the same number. A restore may have discarded that
-	// other event, or it may belong to an earlier group with the same name.
+	// stamp is a hash of the time and the log index of the event just before this position. The count alone is
+	// ambiguous, because event numbers are reused after a backup is restored, or when a group is recreated under the
+	// same name.
 	stamp uint64
 }
 
@@ -183,7 +184,8 @@ type progress struct {
 func (l *eventLog) count() uint64 { return l.dropped.count + uint64(len(l.events)) }
 func (l *eventLog) end() position { return l.at(l.count()) }
 
-// at returns the position after the first count events. count must not be less than l.dropped.count.
+// at returns the position just after event number count, where the first event ever appended has number 1. count must
+// be at least the number of dropped events.
 func (l *eventLog) at(count uint64) position {
 	if count == l.dropped.count {
 		return l.dropped
@@ -191,12 +193,12 @@ func (l *eventLog) at(count uint64) position {
 	return position{count, l.events[count-l.dropped.count-1].stamp()}
 }
 
-// has reports whether a position is one of this log, and all events after it are still there.
+// has reports whether p is a valid position in this log, and no event after p has been dropped.
 func (l *eventLog) has(p position) bool {
 	return l.dropped.count <= p.count && p.count <= l.count() && l.at(p.count) == p
 }
 
-// after returns the events that follow the first count.
+// after returns the events after event number count. The numbering starts at 1, and includes dropped events.
 func (l *eventLog) after(count uint64) []storedEvent { return l.events[count-l.dropped.count:] }
 
 // bytesUpTo returns the size of the first count events.
@@ -218,8 +220,9 @@ func (l *eventLog) backlogShare(p progress) float64 {
 	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
 }
 
-// add appends an event. It enforces only untendedFactor, and leaves the normal limit to a [receipt]. Only the leader's
-// program knows which deliveries exist, and members must drop the same events whatever their own programs have.
+// add appends an event. It drops old events only at a hard cap far above the log's limit; see untendedFactor. The
+// leader enforces the normal limit by proposing a [receipt] command. That way all members drop the same events, even if
+// their programs have registered different deliveries.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
 	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
@@ -270,8 +273,8 @@ func (l *eventLog) findDelivery(name string) (int, bool) {
 	})
 }
 
-// delivered records that a delivery has begun, and has sent all events up to a position. It ignores a position that a
-// restore has discarded, because the current events were not sent.
+// delivered records that the named delivery has sent all events up to upTo, and adds the delivery if it is new. It
+// ignores upTo if a restored backup has replaced the event there, because the replacing events were not sent.
 func (l *eventLog) delivered(name string, upTo position) {
 	p, _ := l.progressOf(name)
 	if l.has(upTo) {
@@ -285,7 +288,7 @@ func (l *eventLog) delivered(name string, upTo position) {
 	l.deliveries[i] = p
 }
 
-// forget ends a delivery.
+// forget removes the recorded progress of the named delivery, so that the log no longer keeps events for it.
 func (l *eventLog) forget(name string) {
 	if i, begun := l.findDelivery(name); begun {
 		l.deliveries = append([]progress(nil), slices.Concat(l.deliveries[:i], l.deliveries[i+1:])...)

@@ -56,7 +56,9 @@ func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})
 	if len(r.logs) > 0 && len(r.feeds) > 0 {
-		state = r.state.empty() // a feed's accessor function may use fields that Rebuild derives
+		// Use a fully initialized state. The user's function that returns a feed's Log may read fields that [Rebuild]
+		// computes.
+		state = r.state.empty()
 	}
 	for _, u := range r.logs {
 		if !slices.ContainsFunc(r.feeds, func(f *feed) bool { return f.log(state) == u.in(state) }) {
@@ -86,8 +88,8 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	}
 }
 
-// trimUnfed applies the command trimName. It does not ask whether this program has a feed for the log: members with
-// different programs must drop the same events.
+// trimUnfed applies the built-in command that drops old events from the [Log] at the given field path. It does so even
+// if this program has a [Feed] for that Log, because members with different programs must drop the same events.
 func (m *machine) trimUnfed(path string) {
 	for _, u := range m.app.logs {
 		if u.path == path {

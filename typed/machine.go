@@ -22,10 +22,13 @@ type machine struct {
 	app     *registry
 	id      raft.PeerID   // the member's ID; empty if no member runs the machine
 	version atomic.Uint64 // the group's version
-	others  otherPrograms // the other programs in the group
+	// others lists the members that run a version of the application with a different schema.
+	others otherPrograms
 
-	zeros      pack.Zeros // how digests encode zero values; see digestZeros
-	localTimes bool       // see followZones
+	zeros pack.Zeros // how digests encode zero values; see digestZeros
+	// localTimes is true while wrappers of time.Time are decoded in the local zone, for compatibility with old members;
+	// see followZones.
+	localTimes bool
 
 	mu          sync.RWMutex
 	state       any // points to a value of app.state.goType
@@ -44,7 +47,8 @@ type machine struct {
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
-	// usesExpiry is a copy of keys.usesExpiry for the check in [machine.Gate], which can't wait for the lock.
+	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It duplicates keys.usesExpiry, because
+	// the leader's check of new commands in [machine.Gate] must not wait for mu.
 	usesExpiry atomic.Bool
 
 	pressure keyPressure
@@ -53,8 +57,10 @@ type machine struct {
 	inspections
 	onQuery func(name string, arg []byte) // set by TypedOnQuery, or nil
 
-	ended  atomic.Bool // see errEnded
-	staged atomic.Bool // see bridge.Staged
+	// ended is true once the command that deletes the group has been applied. All calls then fail with errEnded.
+	ended atomic.Bool
+	// staged is true while a new group waits for a backup to be restored into it; see bridge.Staged.
+	staged atomic.Bool
 
 	actor
 
@@ -62,7 +68,8 @@ type machine struct {
 	changed  chan struct{} // closed at the next change; nil while nobody waits
 }
 
-// unknownVersion lets all commands pass, for a test that calls Apply without a member.
+// unknownVersion is the group version that a machine assumes until it gets a configuration. It satisfies every [Since],
+// so that a test can call Apply without a member.
 const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
@@ -105,7 +112,8 @@ func (m *machine) ApplyBatch(b *fsm.Batch) error {
 			continue
 		}
 		if m.latest, m.latestIndex = e.Time, e.Index; len(e.Data) == 0 {
-			continue // a barrier
+			// An empty command is a no-op that callers use as a barrier.
+			continue
 		}
 		m.running = *e
 		reply, err := m.apply(e)
@@ -162,8 +170,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	return reply, err
 }
 
-// run calls the method of a committed command. The entry alone decides whether a failure is rolled back, so that every
-// program and every replay gets the same state.
+// run calls the method of a committed command. Whether a failed command is rolled back depends on the entry's atomic
+// flag, and not on this program's options. So every member and every replay reaches the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	if m.runs++; c.refusal != nil {
 		return bytes.Clone(c.refusal), nil // the entry's memory belongs to the log

@@ -22,7 +22,8 @@ import (
 //
 // It is stored exactly like a map[K]V, so a release may replace either by the other.
 type Map[K mapKey, V any] struct {
-	_     [0]func(K) V // see pack.Table
+	// This zero-size field lets package pack find the types K and V by reflection; see pack.Table.
+	_     [0]func(K) V
 	table pack.Table
 }
 
@@ -61,7 +62,9 @@ func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
 func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
 	var value V
 	before := m.table.Stored(&key)
-	m.table.Peek(&key, &value) // if change fails, its copy is dropped on purpose
+	// Use Peek, which rafttest does not observe. If change fails, its edits are discarded on purpose, and must not be
+	// reported as lost.
+	m.table.Peek(&key, &value)
 	if err := change(&value); err != nil {
 		return err
 	}

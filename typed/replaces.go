@@ -59,7 +59,7 @@ type predecessor struct {
 	convertResult func(result []byte) ([]byte, bool)
 }
 
-// inherit gives a command its predecessors.
+// inherit validates and stores the list of old commands that m replaces; see [Replaces].
 func (m *method) inherit(list []predecessor) error {
 	for _, p := range list {
 		if p.app != m.app {
@@ -73,9 +73,9 @@ func (m *method) inherit(list []predecessor) error {
 	return nil
 }
 
-// inheritedReply returns the stored reply if a predecessor of the command has applied the same request with the same
-// key, and otherwise nil. The returned reply is never stored again, so members with different programs may return
-// different replies.
+// inheritedReply handles a retry whose first attempt was applied as an older command that m replaces; see [Replaces].
+// It returns the reply stored for that attempt, or nil if the key belongs to a different request. The result is never
+// stored, so it may safely differ between members with different programs.
 func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
@@ -113,8 +113,8 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	return nil
 }
 
-// withZeros returns an argument as release 8c3307c8 encoded it; see [pack.KeepZero]. So a retry across the upgrade is
-// recognized as the same request.
+// withZeros encodes arg again as release 6 of this library would, which keeps more zero fields; see [pack.KeepZero].
+// That lets a retry after the upgrade match a request that was applied before it.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false

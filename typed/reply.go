@@ -17,9 +17,9 @@ var (
 	// error has the text that the method gave it, and wraps the sentinels declared with [Errors]. The command has run,
 	// so raft.OutcomeOf says raft.Committed.
 	ErrRefused = errors.New("refused by the application")
-	// ErrKeyReused means that another command has run with the [Key], or the same one with another
-	// argument. This call has applied nothing. But it may be the retry of a request that an earlier
-	// release has applied in another form, so don't repeat it with a new key. See [Replaces].
+	// ErrKeyReused means that the [Key] was already used for a different command or argument. This call has applied
+	// nothing. Still, don't repeat it with a new key: an earlier release of the application may have applied the same
+	// request as a different command or argument. See [Replaces].
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
@@ -27,15 +27,24 @@ var (
 // equal results, which share no memory with the state. Its first byte is one of these kinds, and the comment on each
 // kind says what follows that byte. The numbers are part of the format of snapshots.
 const (
-	replyResult   = 0 // the encoded result
-	replyRefusal  = 1 // the error's text, then the sentinels' texts, each with a length prefix
-	replyLost     = 2 // why there is no result
-	replyReused   = 3
-	replyFull     = 4 // the details, as text
-	replyEarly    = 5 // the details, as text
-	replyPanicked = 6 // the value of a panic on trial, as text
+	// replyResult means that the method has succeeded. The encoded result follows.
+	replyResult = 0
+	// replyRefusal means that the method has returned an error. The error's text follows, and then the texts of the
+	// sentinel errors that it wraps, each with a length prefix.
+	replyRefusal = 1
+	// replyLost means that the method has run, but its result is unavailable. The reason follows as text.
+	replyLost   = 2
+	replyReused = 3
+	// replyFull means that there is no room for another idempotency key. The details follow as text.
+	replyFull = 4
+	// replyEarly means that the command needs a higher version than the group has. The details follow as text.
+	replyEarly = 5
+	// replyPanicked means that the command panicked in the dry run before its proposal. The panic's value follows as
+	// text.
+	replyPanicked = 6
 
-	replyExpired     = 8 // the time of the entry, in Unix milliseconds
+	// replyExpired means that the idempotency key has expired. The entry's time follows, in Unix milliseconds.
+	replyExpired     = 8
 	replyNeedsExpiry = 9
 )
 

@@ -14,20 +14,21 @@ import (
 //   - The state's own struct is copied. That covers numbers, strings and times, a Map or Log that the command assigns
 //     as a whole, and the events of a Log, which are only ever appended.
 //   - A journal records the entries of the Maps that the command changes.
-//   - A small field is replaced by a deep copy before the command runs, and the copied struct keeps the original. So a
-//     trial, which runs on one member only, leaves no trace: not even in the capacity of a slice, or in which pointers
-//     are equal.
+//   - A field tagged "small" is replaced by a deep copy before the command runs, and a rollback puts the original back.
+//     So a dry run, which only one member does, leaves no trace, not even in slice capacities or pointer identity.
 //
 // The caller holds the machine's lock for writing from begin to commit or rollBack.
 type savepoint struct {
 	plan *rollbackPlan
 	// state is the struct that the command changes. It is the zero Value while no command runs.
 	state reflect.Value
-	// before is the copy of that struct. Its memory is reused for the next command.
+	// before is a shallow copy of the state struct, taken before the command runs. Its memory is reused for the next
+	// command.
 	before  reflect.Value
 	journal btree.Journal
 
-	// grown is a small field whose last copy was larger than maxSmallBytes, or nil.
+	// grown is a field that is tagged "small", but whose last copy was larger than maxSmallBytes. It is nil if there is
+	// none.
 	grown atomic.Pointer[smallField]
 }
 

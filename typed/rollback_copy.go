@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// copier makes deep copies of the values of one type, for the small fields of a state. The copier is nil for a flat
-// type, which an assignment copies completely.
+// copier makes deep copies of the values of one type, to roll back state fields that are tagged `codec:",small"`. The
+// copier is nil for a type that an assignment copies completely.
 type copier struct {
 	// elem copies the elements of a pointer, slice, array or map.
 	elem   *copier
 	fields []copiedField
 	// marshals is set for a type that is copied by its MarshalBinary and UnmarshalBinary, as at a restart.
 	marshals bool
-	// remarshals is set if the type, or any part of it, is copied in that way.
+	// remarshals is set if the type, or any part of it, is copied by calling MarshalBinary and UnmarshalBinary.
 	remarshals bool
 	// recursive is set if the type, or any part of it, contains itself.
 	recursive bool
@@ -26,7 +26,7 @@ type copier struct {
 // mayFail reports whether some values of the type can't be copied.
 func (c *copier) mayFail() bool { return c.remarshals || c.recursive }
 
-// include records that the type has a part with another copier, which may be nil.
+// include merges the flags of part, the copier of a field or an element, into c. part may be nil.
 func (c *copier) include(part *copier) {
 	if part != nil {
 		c.remarshals, c.recursive = c.remarshals || part.remarshals, c.recursive || part.recursive

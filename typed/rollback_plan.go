@@ -18,8 +18,8 @@ type rollbackPlan struct {
 
 	// impossible says why some field can't be rolled back at all.
 	impossible error
-	// costly says which field has to be copied although it is not tagged as small. Rolling back still works in that
-	// case, so a program without [Atomic] uses it to replay atomic commands.
+	// costly names a field that must be copied before each command, but lacks the tag `codec:",small"`. The plan still
+	// works despite this error, so a program without [Atomic] can use the plan to replay atomic commands.
 	costly error
 }
 
@@ -56,11 +56,11 @@ func newRollbackPlan(state reflect.Type, rebuilds bool) rollbackPlan {
 	return p
 }
 
-// planned is the part of a state that is being added to a plan.
+// planned describes the field of the state that [rollbackPlan.add] is visiting.
 type planned struct {
 	path string
 	at   fieldPath
-	// small is set if the field, or a struct that contains it, has that tag.
+	// small is set if the field, or a struct that contains it, has the tag `codec:",small"`.
 	small bool
 	// stored is false if the field, or a struct that contains it, is unexported or is tagged `codec:"-"`.
 	stored bool
@@ -125,8 +125,8 @@ func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 		f.path, t, instead))
 }
 
-// checkCopies panics if a command has left a value in a small field that the savepoint of the next command could not
-// copy.
+// checkCopies panics if a field tagged "small" holds a value that can't be deep-copied. Such a value would make the
+// next command panic, because these fields are copied before each command.
 func (p *rollbackPlan) checkCopies(state any) {
 	for _, f := range p.small {
 		if f.copier.mayFail() {

@@ -32,8 +32,9 @@ func (m *method) checkRouter(r router) error {
 	return nil
 }
 
-// unansweredByGroup is [unanswered] for a cluster's group. A stopped member does not end the retries there, because the
-// next attempt finds another.
+// unansweredByGroup reports whether a command sent to a cluster's group may have been applied despite err, and should
+// be retried to find out. Unlike [unanswered], it allows a retry after a member has stopped, because the cluster picks
+// another replica.
 func unansweredByGroup(err error) bool {
 	return err != nil && raft.OutcomeOf(err) != raft.NotAppended && !errors.Is(err, ErrRefused) &&
 		!errors.As(err, new(finalError)) && !errors.Is(err, raft.ErrTooLarge)
@@ -73,7 +74,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 // Check implements bridge.Machine. A command that fails this check would stop every member if it entered the log.
 func (m *machine) Check(cmd []byte) error {
 	if len(cmd) == 0 {
-		return nil // a barrier
+		// An empty command is always valid. It is a no-op that callers use as a barrier.
+		return nil
 	}
 	switch c, err := decodeEnvelope(cmd); {
 	case err != nil:
@@ -85,7 +87,8 @@ func (m *machine) Check(cmd []byte) error {
 	return nil
 }
 
-// shapeOf returns the bridge.Query.Shape of a query: the outline of its result.
+// shapeOf returns an encoded description of a query's result type. Callers send it as bridge.Query.Shape, so that the
+// replica can check that its own type is compatible.
 func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 	return pack.NewOutline([]pack.Named{{Type: result, GoType: goType}}).Append(nil)
 }

@@ -37,7 +37,8 @@ func (m *machine) Snapshot() (fsm.Saver, error) {
 	return s, nil
 }
 
-// encode does the part of the encoding for which the state must not change.
+// encode captures the state under the read lock, for a snapshot or a digest. The result's Save method finishes the
+// encoding later, while commands run again.
 func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -49,9 +50,9 @@ func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	return state, err
 }
 
-// encodedState is the fsm.Saver for a drafted state. If the user's methods or codec have encoded a part, it first
-// checks that the state can be decoded. A snapshot replaces the log, so a snapshot that can't be restored would lose
-// the state.
+// encodedState is the fsm.Saver for a captured, partly encoded state. If the user's marshaling methods or codec were
+// involved, Save first checks that the state can be decoded. A snapshot replaces the log, so a snapshot that can't be
+// restored would lose the state.
 type encodedState struct {
 	draft *pack.Draft
 	check func(context.Context) error // nil if no check is needed
@@ -96,14 +97,15 @@ func (m *machine) saver(state fsm.Saver) *saver {
 		events: m.app.eventsOf(m.state), inspections: &m.inspections}
 }
 
-// saver writes the keys, and then the state.
+// saver is the fsm.Saver of a typed state machine. It writes a header, the idempotency keys, and then the state.
 type saver struct {
 	flags byte
 	keys  savedKeys
 	state fsm.Saver
 
 	others otherPrograms
-	events []feedEvents // checked against the other programs' schemas
+	// events holds the events of all feeds. Save checks that members with older programs could decode them.
+	events []feedEvents
 	digest bool
 	found  *pack.Inspection // an inspection that Save finishes, or nil
 	*inspections
@@ -199,7 +201,9 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
-	if err == nil && flags&flagInFile != 0 { // see snapshot.HoldExport
+	// In a backup from snapshot.HoldExport, the stream has only a header. Read the real snapshot from the attached
+	// file.
+	if err == nil && flags&flagInFile != 0 {
 		var file io.ReadCloser
 		if file, err = r.OpenFile(format.TypedFile); err != nil {
 			return nil, keys, flags, fmt.Errorf("typed: read a held backup: %w", err)
@@ -241,7 +245,9 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
 		var events []feedEvents
-		if _, checksItself := state.(fsm.BackupChecker); !checksItself { // a state that checks backups itself was not restored
+		// If the state has its own CheckBackup method, the backup was not restored into it, so it has no events to
+		// check.
+		if _, checksItself := state.(fsm.BackupChecker); !checksItself {
 			events = m.app.eventsOf(state)
 		}
 		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes(), events)
@@ -274,7 +280,9 @@ func (m *machine) decodeState(r io.Reader, flags byte, state any) error {
 	}
 	err := m.app.state.decode(r, state)
 	if err != nil {
-		_, _ = io.Copy(io.Discard, r) // a checksum that follows may show that the disk is at fault
+		// Read to the end, so that the snapshot's checksum is verified. A mismatch shows that the data is corrupt,
+		// rather than in an unknown format.
+		_, _ = io.Copy(io.Discard, r)
 	}
 	return err
 }
@@ -301,7 +309,8 @@ type stateReader struct {
 
 func (r stateReader) Read(p []byte) (int, error) { return r.rest.Read(p) }
 
-// Files hides the file that holds the stream of a held backup.
+// Files returns the names of the user's files. It omits the internal file into which snapshot.HoldExport moves the
+// snapshot's stream.
 func (r stateReader) Files() []string {
 	return slices.DeleteFunc(r.SnapshotReader.Files(), func(name string) bool { return name == format.TypedFile })
 }

@@ -20,10 +20,14 @@ import (
 // Neither it nor [machine] is generic, so that they are compiled once, and not for each type in
 // each package that has an application.
 type stateType struct {
-	goType      reflect.Type
-	own         *ownCodec  // nil for the default codec
-	packed      *pack.Type // if savesItself, used only to read older snapshots
-	unfit       error      // why packed can't be used
+	goType reflect.Type
+	own    *ownCodec // nil for the default codec
+	// packed encodes and decodes the state. If the state has its own Snapshot method, packed is only used to read
+	// snapshots from before that method was added.
+	packed *pack.Type
+	// unfit is the reason why package pack can't encode the state's type, or nil. If it is set, packed must not be
+	// used.
+	unfit       error
 	maps        [][]int    // index paths of the map fields, which are never nil; an empty path is S itself
 	inspected   *pack.Type // used to find data that snapshots would lose
 	rebuild     func(any)  // set by Rebuild, or nil
@@ -35,7 +39,8 @@ type stateType struct {
 	rollback rollbackPlan
 }
 
-// A state that saves itself implements these interfaces.
+// A state type implements these interfaces if it writes and reads its own snapshots, instead of relying on this
+// package's encoding.
 type (
 	snapshotter interface{ Snapshot() (fsm.Saver, error) }
 	restorer    interface {
@@ -134,8 +139,8 @@ func (t *stateType) empty() any {
 	return s
 }
 
-// tryDerive is derive for checking a backup, and returns a panic as an error. Once the backup is in the log, that panic
-// would fail every member.
+// tryDerive runs the user's [Rebuild] function on the state from a backup, and returns any panic as an error. That
+// rejects the backup before it enters the log, where the panic would fail every member.
 func (t *stateType) tryDerive(s any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -176,8 +181,9 @@ func (t *stateType) setReadOnly(s any, readOnly bool) {
 	}
 }
 
-// draft begins to encode s. It omits the empty maps that makeMaps recreates, so that an earlier release can read a
-// state with new maps until they are used.
+// draft captures the state s in a partly encoded form, which is finished when it is saved. It omits empty map fields,
+// which makeMaps recreates after decoding. So an older program can read a state with a newly added map, as long as that
+// map is empty.
 func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	shallow := t.zero()
 	fieldOf(shallow, nil).Set(fieldOf(s, nil))
@@ -199,7 +205,7 @@ func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	return state, err
 }
 
-// decode reads what a draft has saved.
+// decode reads an encoded state from r into s, with the application's codec.
 func (t *stateType) decode(r io.Reader, s any) error {
 	if t.own == nil {
 		return t.packed.DecodeFrom(r, s)
@@ -211,10 +217,10 @@ func (t *stateType) decode(r io.Reader, s any) error {
 	return t.own.unmarshal(b, s)
 }
 
-// digestZeros returns how the digests of a group encode zero fields that marshal themselves, such as a decimal. Release
-// 8c3307c8 includes such fields in its digests. By that rule, a program that adds such a field would seem to have
-// diverged. So the fields are omitted while the members' programs differ, unless a member may run 8c3307c8. That
-// release reports no schema.
+// digestZeros decides whether state digests include zero fields that marshal themselves, such as a decimal. Normally
+// they do, as in release 6 of this library. But an upgraded member that adds such a field would then seem to have
+// diverged, so the fields are omitted while the members' schemas differ. They are never omitted while a member has
+// published no schema, because that member may run release 6.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

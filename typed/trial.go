@@ -15,27 +15,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A committed command that panics must stop its member. If the panic became a refusal, a corrected release would apply
-// the same entry when it replays the log, and get another state. So an atomic application finds the panic earlier: it
-// runs the command on the state of the member that was called, and rolls it back, before the command is proposed.
+// This file implements trials. A trial is a dry run of a command of an [Atomic] application: before proposing the
+// command, the member runs it on its own state, and rolls it back.
+//
+// Trials find panics before they reach the log. A committed command that panics must stop the member. If the member
+// returned an error instead, a release that fixes the bug would apply the entry during a replay, and reach a different
+// state.
 
 // NeedsTrial implements bridge.Trier.
 func (m *machine) NeedsTrial(cmd []byte) bool {
 	return m.app.atomic && bytes.HasPrefix(cmd, []byte(commandMagic))
 }
 
-// maxRefusalBytes is the size of the largest refusal that is recorded in its entry.
+// maxRefusalBytes limits the size of a dry run's error reply that is stored in the command's log entry. A larger reply
+// is left out, and the members run the command themselves.
 const maxRefusalBytes = 4 << 10
 
-// Try implements bridge.Trier. The command that it returns is atomic if all members can roll it back.
+// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose. That command is marked as
+// atomic if all members can roll it back.
 //
-// If the method returns an error on trial, the entry only records that refusal, for the command's key. Members don't
-// call the method again. So a release that has turned a panic into an error can be rolled out while clients go on
-// sending the bad request: the members that still have the panic never run it.
+// If the method returns an error in the dry run, the entry carries that error. Members store it under the idempotency
+// key, and don't call the method. So a fix that turns a panic into an error can be rolled out while clients keep
+// sending the bad request: members without the fix never run it.
 func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
-		return cmd, nil // the leader's gate refuses it
+		// Skip the dry run for an unknown command. The leader rejects it before appending it; see [machine.Gate].
+		return cmd, nil
 	}
 	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
 	var result trialResult
@@ -43,8 +49,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		return nil, err
 	}
 	refusal, p := result.refusal, result.panic
-	// If the group's version is too low for the command, report that instead of the trial's failure. The command may
-	// rely on a state that exists only in the later version, and its caller may have a fallback.
+	// If the dry run has failed and the group's version is too low for the command, report the version error. The
+	// command may rely on state that exists only in the later version, and the error lets the caller use a [Fallback].
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
@@ -59,9 +65,9 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	if atomic {
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
-	// The key is known, so this is the retry of a command that has already run, and running it again may well panic.
-	// Propose it all the same, because the retry must get the first result unless the key expires before the retry is
-	// committed.
+	// The dry run has panicked. If the idempotency key is known, this is a retry, and the panic may only come from
+	// running the command twice. Propose the retry anyway, so that it gets the stored result of the first attempt,
+	// unless the key expires before the commit.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {
@@ -73,7 +79,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return recorded, m.refuse(command, p, c.keyed)
 }
 
-// proposal returns cmd encoded with the given atomic flag and refusal.
+// proposal returns the bytes to propose: cmd, encoded again with the given atomic flag and refusal, the error reply of
+// its dry run. c is the decoded form of cmd.
 func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	if c.atomic == atomic && c.refusal == nil && refusal == nil {
 		return cmd
@@ -82,9 +89,9 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
-// BeforeTrial returns a command without the atomic flag and the refusal that a trial may have added. So a session
-// recognizes a retry even if the retry's trial had another result. A command of an application without [Atomic] is
-// returned unchanged.
+// BeforeTrial returns cmd without the atomic flag and the error reply that its dry run may have added. That lets a
+// client session recognize a retry even if the two dry runs had different results. A command of an application without
+// [Atomic] is returned unchanged.
 func (m *machine) BeforeTrial(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
@@ -93,7 +100,7 @@ func (m *machine) BeforeTrial(cmd []byte) []byte {
 	return c.proposal(cmd, false, nil)
 }
 
-// refuse returns the error for the caller of a command that has panicked on trial.
+// refuse returns the error for the caller of a command that has panicked in its dry run.
 func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
 		command.name, m.id, p.value))
@@ -103,11 +110,11 @@ func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	return err
 }
 
-// alarmLead is how far ahead of the clock an alarm is tried a second time. The alarm's entry gets a slightly later time
-// than its trial, and by then more work may be due.
+// alarmLead is how far the entry's time is advanced for a second dry run of an alarm. The real entry gets a slightly
+// later time than the first dry run, and work that is due by then could panic too.
 const alarmLead = 50 * time.Millisecond
 
-// trialResult is what a trial has found.
+// trialResult is the outcome of a command's dry run.
 type trialResult struct {
 	// refusal is the reply if the method has returned an error, and otherwise nil.
 	refusal []byte
@@ -116,10 +123,12 @@ type trialResult struct {
 	keyKnown bool
 }
 
-// runOnTrial runs a command and undoes it. The caller holds the lock for writing.
+// runOnTrial does a dry run: it calls the command's method, and rolls back its changes. The caller holds m.mu for
+// writing.
 func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
 	if m.torn || m.Ended() {
-		return r // the method will not be called
+		// Skip the dry run. After a panic or the group's deletion, this machine runs no more commands.
+		return r
 	}
 	// More entries may have been applied while the call waited for the lock.
 	if e.Index = max(e.Index, m.latestIndex+1); e.Time.Before(m.latest) {
@@ -145,9 +154,10 @@ func (m *machine) keyTimeLeft(c *envelope, now time.Time) time.Duration {
 	return m.keys.timeLeft(c, now)
 }
 
-// trialPanic is a panic that a trial has recovered.
+// trialPanic is a panic that was recovered during a command's dry run.
 type trialPanic struct {
-	value string // bounded, and quoted
+	// value is the panic's value as quoted text, shortened if it is long.
+	value string
 	stack []byte
 }
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// trialLock lets a trial wait for the machine's lock no longer than its caller's context lasts. A slow query or command
-// may hold that lock, and a sync.RWMutex can't be abandoned.
+// trialLock acquires the state machine's write lock for a command's dry run, but gives up when the caller's context
+// ends. A slow query or command may hold the lock, and sync.RWMutex.Lock can't be canceled.
 type trialLock struct {
 	once sync.Once
 	// turn is a semaphore. It is taken while a trial runs, or while a goroutine waits for the machine's lock on behalf
@@ -14,7 +14,8 @@ type trialLock struct {
 	turn chan struct{}
 }
 
-// run calls trial while it holds mu for writing. It returns an error, and does not call trial, if ctx ends first.
+// run locks mu for writing, and calls the function trial. If ctx ends before the lock is acquired, run returns the
+// context's error instead.
 func (l *trialLock) run(ctx context.Context, mu *sync.RWMutex, trial func()) error {
 	l.once.Do(func() { l.turn = make(chan struct{}, 1) })
 	select {
@@ -32,7 +33,8 @@ func (l *trialLock) run(ctx context.Context, mu *sync.RWMutex, trial func()) err
 	return nil
 }
 
-// await locks mu in another goroutine. If ctx ends first, that goroutine releases the lock and the turn.
+// await locks mu in a new goroutine, and waits for it. If ctx ends first, await returns, and the goroutine later
+// releases both mu and the semaphore l.turn.
 func (l *trialLock) await(ctx context.Context, mu *sync.RWMutex) error {
 	locked, abandoned := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -129,7 +129,8 @@ func addressable(v reflect.Value) reflect.Value {
 	return copied
 }
 
-// special writes a value that is not written according to its kind, and reports whether v is one.
+// special writes v if its type needs special treatment, such as a typed.Map, a time, or a type with MarshalJSON. It
+// reports whether it has written v.
 func (p *printer) special(v reflect.Value) bool {
 	t := v.Type()
 	if t.PkgPath() == "" && t.Kind() != reflect.Struct {
@@ -156,7 +157,8 @@ func (p *printer) special(v reflect.Value) bool {
 		return true
 	}
 	text, ok := marshal(v)
-	if !ok && t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) { // also after the year 9999
+	// Format a time directly if it could not be marshaled, as happens for years after 9999.
+	if !ok && t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) {
 		text, ok = Quote(v.Convert(timeType).Interface().(time.Time).Format(time.RFC3339Nano)), true
 	}
 	p.write(text)

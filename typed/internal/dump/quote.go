@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// escapedMark begins a string whose rest is written with Go's escapes, such as \xff.
+// escapedMark is the prefix that [Quote] adds to text that is not valid UTF-8. It signals that the rest of the string
+// uses Go's escapes, such as \xff.
 const escapedMark = "\ufffd"
 
 var jsonEscapes = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)

@@ -32,7 +32,7 @@ type Type struct {
 	rules Rules
 	// callsUserCode is true if a part of the type marshals itself, so that decoding may fail. See ReadsBack.
 	callsUserCode bool
-	// zeros is set by WriteZeros.
+	// zeros is true if struct fields are encoded even when they are zero. See [Type.WriteZeros].
 	zeros bool
 
 	// wrapsTimes is true if the type contains a wrapper around time.Time. See SetLocalTimes.
@@ -257,7 +257,8 @@ func TagOf(f reflect.StructField) Tag {
 	return tag
 }
 
-// addFields adds the fields of the struct t to p. Either p describes t, or t is embedded at the index path outer.
+// addFields compiles the fields of the struct type t, and adds them to p. If t is embedded in the struct that p
+// describes, outer is the index path to t. Otherwise outer is empty.
 func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) error {
 	for f := range t.Fields() {
 		if c.skips(f) {

@@ -161,7 +161,7 @@ func (w *writer) flush(least int) bool {
 	return w.err == nil
 }
 
-// expand writes a piece from an offset on, and fills its holes.
+// expand writes the partial encoding p.b[from:], and inserts each deferred part (hole) at its offset.
 func (w *writer) expand(p piece, from int) {
 	for _, h := range p.holes {
 		if w.b = append(w.b, p.b[from:h.at]...); w.err == nil {
@@ -172,9 +172,11 @@ func (w *writer) expand(p piece, from int) {
 	w.b = append(w.b, p.b[from:]...)
 }
 
-// between returns the holes that belong to the value encoded in the byte range from..to. A hole at offset from belongs
-// to the previous value, because no value in such a range begins with a hole. A collection begins with its length, a
-// [Pinner] with its first byte, and a table is never inside a collection.
+// between returns the holes (deferred parts of an encoding) with from < offset <= to. They belong to the collection
+// element that is encoded in that byte range.
+//
+// A hole exactly at from belongs to the previous element, because no element begins with a hole. A nested collection
+// writes its length first, a [Pinner] writes its type code first, and a [Table] is never an element.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
@@ -186,7 +188,8 @@ func between(holes []hole, from, to int) []hole {
 type column struct {
 	typ   *Type
 	depth int
-	// slots holds a copy of every value if typ is flat. Otherwise it has a single slot, which is reused for each value.
+	// slots holds a copy of every value if a shallow copy captures the values (typ.flat). Otherwise each value is
+	// encoded at once, and slots has a single element that is reused.
 	slots reflect.Value
 
 	// Values that are not flat are encoded at once, into chunks. ends records where each value's encoding ends.

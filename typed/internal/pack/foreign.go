@@ -46,8 +46,8 @@ func (t *Type) CheckCodec(v any) error {
 	return nil
 }
 
-// tryCodec passes a value that marshals itself through the foreign codec, and records a loss if the value changes.
-// Errors are ignored, because the codec may accept only whole states and arguments.
+// tryCodec encodes and decodes v, whose type has its own marshaling methods, with the user's custom codec. It records a
+// data loss if the value changes. It ignores errors, because the codec may accept only whole states and arguments.
 func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
 		return

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// The bytes of a foreign codec can't be checked against an Outline. Instead this program decodes them, and checks the
-// resulting Go value.
+// An Outline describes the types that another member can decode. Bytes from a user's custom (foreign) codec can't be
+// checked against it, because their format is unknown. So this file checks the decoded Go value instead.
 
 // codecTags lists the struct tags with which common codecs rename a field.
 var codecTags = []string{"json", "msgpack", "cbor", "bson", "yaml", "toml", "xml"}

@@ -38,7 +38,8 @@ func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read
 			if f.Index[0] == i || c.skips(f) || f.Type.Size() == 0 {
 				continue
 			}
-			// If t declares its own read method, that method may recompute the field.
+			// Reject the field only if the decoding method is inherited. A decoding method that t declares itself may
+			// recompute the field.
 			if method == read && isData(f) {
 				return at.refuse("inherits %s from %v, so its field %s would be lost: write the methods %s "+
 					"and %[1]s for the outer type, or tag the field `codec:\"-\"` if it may be lost",

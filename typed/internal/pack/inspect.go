@@ -44,9 +44,11 @@ type spot struct {
 }
 
 const (
-	maxLosses    = 5    // losses that are reported
-	maxFound     = 1000 // losses that are collected, from which the reported ones are chosen
-	maxKeysTried = 1000 // round trips of keys or values at each spot, which are expensive
+	maxLosses = 5    // losses that are reported
+	maxFound  = 1000 // losses that are collected, from which the reported ones are chosen
+	// maxKeysTried limits how many keys or values at one position in the type are tested by encoding and decoding them,
+	// which is expensive.
+	maxKeysTried = 1000
 )
 
 // Inspect visits up to limit parts of the value that v points to. It returns nil if there are more, or if the value
@@ -126,8 +128,9 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth--
 }
 
-// postpone defers the visit of a collection's elements to Losses if the draft has a copy of them, and reports whether
-// it did. Otherwise it preallocates their spans.
+// postpone reports whether the elements of the map or slice v can be inspected later, because the [Draft] has a copy of
+// them. If so, it queues that work for [Inspection.Losses]. Otherwise it reserves room in in.spans for their memory
+// ranges.
 func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 	t := at.typ
 	if t.form != formList && t.form != formMap {

@@ -28,7 +28,8 @@ type outlinedField struct {
 	part int
 }
 
-// The codes of parts. A plain part, whose code is below plainParts, has its code as its index, and is not encoded.
+// These codes identify the kind of each type (part) in an [Outline]. Codes below plainParts are predefined types. Their
+// index in Outline.parts equals their code, so an encoded outline need not list them.
 const (
 	partAny     = 0 // any value is accepted
 	partBool    = 1
@@ -360,8 +361,8 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches reports whether the named type has every field in o that it has in other, and alike returns true for all
-// corresponding parts.
+// matches compares the type with the given name in two outlines. It returns true if o's version has every field of
+// other's version, and the function alike accepts each pair of corresponding types.
 func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
@@ -392,7 +393,8 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				left = append(left, pair{same.part, f.part})
 			}
 		default:
-			// A part without a key or elem has 0 in that field, which is partAny.
+			// Compare the key and element types next. That is harmless for a type without them, because the unset index
+			// 0 refers to partAny.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}

@@ -157,12 +157,12 @@ func catch(err *error) {
 type Zeros uint8
 
 const (
-	// KeepZero never omits the field, which is how release 8c3307c8 encodes. Digests can use KeepZero and OmitBlank,
-	// because with either a value has the same encoding before and after a round trip.
+	// KeepZero always encodes a zero field that marshals itself, as release 6 of this library does. With KeepZero or
+	// OmitBlank, decoding a value and encoding it again gives the same bytes, so both are suitable for digests.
 	KeepZero Zeros = iota
 	// OmitZero omits the field if it is the Go zero value.
 	OmitZero
-	// OmitBlank omits the field if it has the same encoding as the zero value.
+	// OmitBlank omits a field that marshals itself if its MarshalBinary returns the same bytes as for the zero value.
 	OmitBlank
 )
 
@@ -175,8 +175,8 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// Don't omit a field with zeroDiffers from an argument or a result. Every release so far has given the receiver the
-	// map or pointer that UnmarshalBinary allocates, and the receiver may depend on that.
+	// In an argument or a result, keep a zero field if decoding it gives a value that behaves differently, for example
+	// because UnmarshalBinary allocates a map. Every release so far has done so, and the receiver may depend on it.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -194,8 +194,9 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned defers the encoding of a [Pinner] by leaving a hole, and reports whether it did. The value's type code must be
-// written now. So only content that is certain to need the code for a 32-bit length is deferred.
+// pinned captures the content of a typed.Log, a [Pinner], to be encoded later, and reports whether it did. The
+// MessagePack type code must be written now, and depends on the length. So pinned defers only content that is certain
+// to need a 32-bit length.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()

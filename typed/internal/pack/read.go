@@ -22,8 +22,9 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
-// Check decodes b into v like [Type.Decode], to verify that b can be decoded. Without [Rules.Lasting], it also verifies
-// that release 8c3307c8 can decode b. That release calls UnmarshalBinary even for a zero value that the method rejects.
+// Check decodes b into v like [Type.Decode], to verify that b can be decoded. For arguments and other types without
+// [Rules.Lasting], it also verifies that release 6 of this library can decode b. That release fails if a type's
+// UnmarshalBinary rejects the encoding of its own zero value.
 func (t *Type) Check(b []byte, v any) error {
 	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
 }
@@ -49,7 +50,8 @@ type reader struct {
 	ahead   int
 	lenient bool
 	zeros   bool
-	// literal passes the encoding of a zero value to UnmarshalBinary even if that will fail. See Type.Check.
+	// literal makes the reader call UnmarshalBinary even on an encoded zero value that the method is known to reject.
+	// [Type.Check] sets it to imitate release 6 of this library.
 	literal bool
 	depth   int
 	err     error // once it is set, b is empty
@@ -57,7 +59,8 @@ type reader struct {
 
 // item is the head of an encoded value.
 type item struct {
-	// form is formInt only for negative integers, formPointer for nil, and formMap for both maps and structs.
+	// form is the kind of the encoded value. Negative integers have formInt, and all other integers formUint. Nil has
+	// formPointer, and both maps and structs have formMap.
 	form   form
 	number uint64 // the bits of a number, 1 for true, or the length of a list or map
 	data   []byte // the content of a string, byte string or time
@@ -185,7 +188,8 @@ func (r *reader) value(t *Type, v reflect.Value) {
 	r.depth--
 }
 
-// store decodes an item and its elements into v. It returns false if the item does not fit the type.
+// store decodes a value into v, given the header that was already read. It returns false if the value does not fit the
+// type t.
 func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 	switch k, n := v.Kind(), it.number; {
 	case t.form == formBinary && it.form == formBytes:
@@ -207,7 +211,8 @@ func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 	return true
 }
 
-// storeSame is store for an item that has the form of the type.
+// storeSame decodes a value into v when the encoded kind equals the kind of t, so that no conversion is needed. It
+// returns false if the value does not fit.
 func (r *reader) storeSame(t *Type, v reflect.Value, it item) bool {
 	switch n := it.number; t.form {
 	case formBool:

@@ -60,8 +60,8 @@ var kinds = map[form]Kind{
 	formStruct: KindStruct, formTable: KindMap,
 }
 
-// Shape describes t, which was compiled from goType. With [Rules.Foreign], the other codec may
-// store fields under other names.
+// Shape describes how the values of t are stored. goType is the type that t was compiled from. If a custom codec
+// encodes the values ([Rules.Foreign]), the stored field names may differ from those in the result.
 func (t *Type) Shape(goType reflect.Type) *Shape { return t.shape(goType, nil) }
 
 func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {

@@ -12,11 +12,11 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
-// Table is the content of a typed.Map. It stores its values encoded, so callers can't modify them through a reference.
-// It has the same encoding as a Go map, and is encoded as nil if it is empty.
+// Table is the non-generic content of a typed.Map[K, V]. It stores its values encoded, so callers can't modify them
+// through a reference. It has the same encoding as a Go map, and is encoded as nil if it is empty. Its methods take a
+// *K and a *V, and panic for a value that can't be encoded and decoded again.
 //
-// A typed.Map is recognized by its two fields: a [0]func(K) V, and a Table. The methods take
-// pointers to a K and a V, and panic for a value that would not survive.
+// This package recognizes a typed.Map by its two fields: a [0]func(K) V, and a Table.
 type Table struct {
 	tree     *btree.Tree // nil until the table is first used
 	readOnly bool
@@ -96,8 +96,8 @@ func (t *Table) Stored(key any) []byte {
 	return b
 }
 
-// Track makes a journal record the changes of the table's present entries. A table without a tree needs no journal,
-// because a copy of that table shares nothing with it, and so stays empty.
+// Track makes j record changes to the table, so that they can be undone. It does nothing if the table's tree is not
+// allocated yet. The caller's shallow copy of such a table stays empty, so restoring that copy undoes all changes.
 func (t *Table) Track(j *btree.Journal) {
 	if t.tree != nil {
 		j.Track(t.tree)
@@ -115,11 +115,14 @@ func (t *Table) Delete(key any) {
 // Span says which entries [Table.Range] visits.
 type Span uint8
 
-// The spans.
+// These are the ranges of keys that [Table.Range] can visit.
 const (
-	All    Span = iota // ascending
-	From               // the key and those above it, ascending
-	Before             // those below the key, descending
+	// All visits every key, in ascending order.
+	All Span = iota
+	// From visits the given key and all greater keys, in ascending order.
+	From
+	// Before visits the keys less than the given key, in descending order.
+	Before
 )
 
 // Range decodes each entry of a span into key and value, and calls yield. See [btree.Tree.Range] for the effect of
@@ -287,7 +290,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 		for _, e := range run {
 			setKey(key, e.Key())
 			w.value(t.key, key)
-			// The value was stored with OmitZero, so encode it again if the writer has another rule.
+			// A table keeps its values encoded with the rule OmitZero. If this writer treats zero fields differently,
+			// decode the value and encode it again.
 			if t.elem.callsUserCode && w.ownZeros != OmitZero {
 				elem.SetZero()
 				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))

@@ -45,7 +45,8 @@ type writer struct {
 	lasting  bool
 	zeros    bool
 	ownZeros Zeros
-	err      error // once it is set, nothing more is written
+	// err is the first error. Once it is set, nothing more is written.
+	err error
 
 	// draft is the draft being built. If it is nil, the writer encodes everything at once and leaves no holes.
 	draft *Draft
@@ -250,7 +251,8 @@ func (w *writer) uint(n uint64) {
 	}
 }
 
-// sized writes a number in one, two or four bytes, after the code for that width.
+// sized writes a MessagePack type code, followed by n in one, two or four bytes. code8 is the code for one byte; the
+// wider forms use code8+1 and code8+2.
 func (w *writer) sized(code8 byte, n uint64) {
 	switch {
 	case n <= math.MaxUint8:

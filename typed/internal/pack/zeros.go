@@ -13,8 +13,8 @@ import (
 // [Type.DecodeKnown] fail for a struct in which one field is unknown and another is missing.
 func (t *Type) WriteZeros() { t.zeros = true }
 
-// writtenIfZero reports whether WriteZeros applies to f. It excludes arrays and types that marshal themselves, whose
-// zero values may be large, or impossible to encode.
+// writtenIfZero reports whether [Type.WriteZeros] causes the field f to be encoded even when it is zero. It is false
+// for arrays and types that marshal themselves, whose zero values may be large, or impossible to encode.
 func (f *field) writtenIfZero(of reflect.Value) bool {
 	return f.typ.form != formBinary && of.FieldByIndex(f.index).Kind() != reflect.Array
 }

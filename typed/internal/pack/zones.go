@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// A time that is wrapped in another type is stored with its offset, and is decoded with only that offset. Release
-// 8c3307c8 decoded it in the machine's local zone, if that had the same offset, so AddDate followed the machine's
-// daylight saving time.
+// A time.Time that is wrapped in another type is stored with its UTC offset, and is decoded into a fixed zone with that
+// offset. Release 6 of this library used the machine's local zone if the offset matched, so AddDate followed the
+// machine's daylight saving time. This file reproduces that behavior for groups that still have such members.
 
-// SetLocalTimes converts the wrapped times in *v. If local is true, they get the zones that release 8c3307c8 would
-// decode; otherwise they get fixed offsets again. It skips tables, which that release does not have.
+// SetLocalTimes changes the zones of all wrappers of time.Time in *v. If local is true, they get the local zone where
+// release 6 of this library would use it; otherwise they get fixed offsets again. It skips typed.Maps, which release 6
+// does not have.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())
