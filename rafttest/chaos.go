@@ -76,7 +76,9 @@ func (c *chaos) submit(m *member, cmd []byte) {
 		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
 		return
 	}
-	c.pending.Go(func() { // Submit would skip the trial run that typed.Atomic requires
+	// Use the blocking Apply in a goroutine, because Submit would skip the dry run that typed.Atomic does before
+	// proposing a command.
+	c.pending.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_, _ = n.Apply(ctx, cmd) // the member may crash

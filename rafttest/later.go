@@ -47,8 +47,8 @@ func (l *delayedReplay) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// Skip the check if the results differ even before the decades have passed. The test has then closed or changed
-	// something that the state machines use.
+	// Replay the log once before advancing the virtual clock. If the results already differ, the test has closed or
+	// changed something that the state machines use, so skip the check.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}

@@ -94,7 +94,9 @@ func (a *mapAccesses) record(field string, key, value any, write bool) {
 	if write {
 		settle(entry.held)
 		entry.held, entry.written = nil, true
-		for p := range memory { // the command may store the value under another key, or in another Map
+		// Every value that shares memory with the written value now counts as stored. The command may have read it
+		// under another key, or from another Map.
+		for p := range memory {
 			settle(a.users[p])
 			delete(a.users, p)
 		}
@@ -136,8 +138,9 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// A command may change a copy only in order to return it. But a command that forgets Set often returns the changed
-	// value too, so returning the value is not enough to suppress the note.
+	// Don't report a lost change if the command has modified its copy of a Map value only to build its result. Finding
+	// the change in the result is not proof of that, because a command that forgets Set often returns the value too. So
+	// also require that the command wrote the entry, or only removed or reordered data.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
@@ -151,8 +154,8 @@ var (
 	zeroLeaves = []string{"", `""`, "0", "0s", "false", "nil", text(time.Time{})}
 )
 
-// onlyHidesOrReorders reports whether the changes at the paths only clear fields, and drop or move elements. That is
-// how a command prepares a value for its caller.
+// onlyHidesOrReorders reports whether the changes at the given field paths add no new data, but only clear fields, and
+// drop or move elements. Such changes are typical when a command filters or sorts a value in order to return it.
 func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	anyElement := func(path, leaf string) string { return listIndex.ReplaceAllString(path, "[]") + " = " + leaf }
 	present := map[string]bool{}
@@ -164,8 +167,8 @@ func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	})
 }
 
-// showsChange reports whether a command's result contains one of the changed [leaves] of a value. If the changes have
-// only removed leaves, any remaining leaf counts.
+// showsChange reports whether a command's result contains one of the changed fields of value. Both maps come from
+// [leaves], and map field paths to their text. If all changes are removals, any remaining field of value counts.
 func showsChange(result map[string]string, changed []string, value map[string]string) bool {
 	lastStep := func(path string) string { return path[max(0, strings.LastIndexAny(path, ".[")):] }
 	shown := map[[2]string]bool{}

@@ -214,8 +214,9 @@ func (c *checker) keepsState(first *replayRun) string {
 	})
 }
 
-// restoresBadly restores each snapshot, applies the rest of the log, and compares the outcome with first. If used is
-// true, it restores into state machines that have already applied the whole log, and otherwise into new ones.
+// restoresBadly restores each snapshot, applies the rest of the log, and describes any difference from first, the
+// replay without a restore. If used is true, it restores into state machines that have already applied the whole log,
+// and otherwise into new ones.
 func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
 	for _, cut := range c.snapshotPoints() {
 		t := c.begin()
@@ -230,7 +231,8 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 		c.apply(t, c.numApplied, len(c.log), 1)
 		t.state = c.stateOf(t.machine)
 		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
-			c.log[cut-1].restored = true // so that shrink also tries this point in shorter logs
+			// Mark the entry, so that a snapshot and restore is still tested here when the failing log is minimized.
+			c.log[cut-1].restored = true
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
 				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.wrongFieldHint(cut, used))
 		}
@@ -317,8 +319,9 @@ func (c *checker) sameMembers() string {
 	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
-// compare describes the first member whose state differs from want, or returns "". Each member's snapshot is first
-// restored and given the repeated commands. That removes expired data, which only some members may still have.
+// compare describes the first member whose state differs from want, or returns "". It restores each member's snapshot,
+// and applies the extra commands at the end of c.log before comparing. Applying them removes expired data, which only
+// some members may still have.
 func (c *checker) compare(want *replayRun, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()

@@ -44,8 +44,9 @@ func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	return note{}, false
 }
 
-// firstReplay is like [checker.replay], but also removes from c.log those repeated commands that panic in a trial run,
-// because a member would have rejected them. It must be the checker's first replay.
+// firstReplay applies c.log to a new state machine, and must run before any other replay. It does a dry run of each
+// extra command that [checker.repeat] has appended. If the dry run panics, it removes the command from c.log, because a
+// real member would have rejected it.
 func (c *checker) firstReplay() *replayRun {
 	t := c.begin()
 	c.apply(t, 0, c.numApplied, 1)

@@ -13,7 +13,8 @@ const maxComparedBytes = 32 << 20
 
 // findChangesBeforeErrors adds a note for each command that changes the stored state and then returns an error.
 func (c *checker) findChangesBeforeErrors(first *replayRun) {
-	// The replay before lags behind t. It is advanced only when a note has to name the changed field.
+	// Two state machines replay the log: t runs each failed command, and before stops just short of that command. The
+	// second is advanced only when its state is needed to name the changed field.
 	var t, before *replayRun
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {
@@ -39,7 +40,8 @@ func (c *checker) findChangesBeforeErrors(first *replayRun) {
 		old, now := leaves(fieldsOf(before.machine)), leaves(fieldsOf(t.machine))
 		paths := changedPaths(old, now)
 		if len(paths) == 0 {
-			continue // the program's codec encodes equal states differently
+			// No field has changed. The bytes differ only because the application's codec is not deterministic.
+			continue
 		}
 		c.notes.add(note{topic, fmt.Sprintf("%s changes %s from %s to %s, and then returns %s\nThe change stays, "+
 			"although the caller gets an error. Give typed.New the option typed.Atomic, which undoes it, or check "+

@@ -110,7 +110,8 @@ func (g *Group) checker() *checker {
 	return c
 }
 
-// repeat appends up to 20 of the applied commands to c.log again, so that commands follow even the last snapshot.
+// repeat appends copies of up to 20 applied commands to c.log. That gives the checks some commands to run after they
+// restore a snapshot of the final state.
 func (c *checker) repeat() {
 	const again = 20
 	for i := 0; i < c.numApplied; i += c.numApplied/again + 1 {

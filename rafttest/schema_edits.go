@@ -12,11 +12,15 @@ import (
 type role int
 
 const (
-	setting role = iota // the version, the codec, who saves the state, or the option typed.Atomic
+	// setting is an application-wide setting: the version, the codec, whether the state writes its own snapshots, or
+	// typed.Atomic.
+	setting role = iota
 	inState
 	isCommand
-	inArgument // of a command
-	inResult   // of a command
+	// inArgument is a command's argument, or a field of the argument.
+	inArgument
+	// inResult is a command's result, or a field of the result.
+	inResult
 	inQuery
 	isError
 )
@@ -82,7 +86,8 @@ func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []str
 // release can decode a command.
 func (c *comparison) ownCodec() bool { return strings.HasPrefix(c.now["codec"], "own") }
 
-// corresponds reports whether both releases have a path and all its parents, with the same types or wider numbers.
+// corresponds reports whether a schema path, such as "state.Jobs.ID", and all its parents exist in both the old and the
+// new schema. Their types must be unchanged, except that numeric types may have been widened.
 func (c *comparison) corresponds(path string) bool {
 	if path == "" {
 		return true
@@ -130,7 +135,8 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	case setting: // only "atomic" can be removed; every schema has the other settings
+	// The removed setting must be typed.Atomic, because all other settings are present in every schema.
+	case setting:
 		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
 			"before an error, and a panic would stop every member. Keep the option.")
 	case isCommand:
@@ -253,7 +259,8 @@ func (c *comparison) addedToArgument(path string) {
 	}
 }
 
-// addedToState classifies a new state field. Such a field is a breaking edit if only an existing command could set it.
+// addedToState classifies a new state field as safe or breaking. The field is breaking if the release adds no command,
+// argument field or version. An existing command would then have to set it, so old and new members would diverge.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
 	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {

@@ -18,7 +18,8 @@ type simulated struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
 	at      *historyNode
-	// from is the node of the snapshot that the machine was last restored from, or the root.
+	// from is the point in the history at which the machine's last restored snapshot was taken. Before any restore, it
+	// is the empty initial state.
 	from *historyNode
 	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
 	pinned fsm.Saver
@@ -51,8 +52,8 @@ func (m *simulated) release() {
 	}
 }
 
-// do advances the virtual time by a second, and then runs f, which calls the user's state machine. It records an error
-// or a panic as the failure of the simulation. After a failure it does nothing.
+// do advances the virtual time by a second, and then runs f, which calls the user's state machine. If f returns an
+// error or panics, the simulation fails, and later calls of do return at once.
 func (m *simulated) do(what string, f func() error) {
 	if m.failure != "" {
 		return
@@ -98,7 +99,9 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, m.machine, got)
-			if m.mismatch != "" { // any earlier restore may be the cause, so check them all
+			// Two members have returned different results. Any earlier snapshot restore may be the cause, so mark them
+			// all for the checker to repeat.
+			if m.mismatch != "" {
 				m.mismatched = next
 				for _, at := range m.restores {
 					at.restored = true
@@ -107,14 +110,17 @@ func (m *simulated) Apply(e raft.Entry) any {
 		}
 		return err
 	})
-	return nil // the simulator has a result of its own
+	// The simulator ignores this result, and computes its own.
+	return nil
 }
 
 // OnConfiguration implements fsm.ConfigurationWatcher. After Restore it may be called with a configuration that the
 // restored state already includes, which is then not recorded again.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
-		if _, ok := m.machine.(typedMachine); ok { // the simulator's versions are not the application's
+		// Give a typed state machine its application's version. The group version that the simulator sets is unrelated
+		// to the application.
+		if _, ok := m.machine.(typedMachine); ok {
 			c.Version = versionOf(m.machine)
 		}
 		if c.Index > m.at.configured {
@@ -150,14 +156,15 @@ func (m *simulated) Snapshot() (fsm.Saver, error) {
 	return &saver{m, m.at}, nil
 }
 
-// saver writes a snapshot of the user's state machine, together with the number of the historyNode that it was taken
-// at.
+// saver writes a snapshot of the user's state machine. It also stores the snapshot's position in the simulation's
+// history, so that Restore knows which entries the state includes.
 type saver struct {
 	m  *simulated
 	at *historyNode
 }
 
-// savedMoment is what a saver writes.
+// savedMoment is the JSON form of a simulated member's snapshot: an index into simulation.history, and the user's
+// stream and files.
 type savedMoment struct {
 	Moment int
 	Stream []byte

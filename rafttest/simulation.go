@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// simulation is one seed of [Simulate].
+// simulation is one run of [Simulate], with a single random seed.
 type simulation struct {
 	*settings
 	seed uint64
@@ -26,13 +26,14 @@ type simulation struct {
 	// empty is the state of a new state machine, captured before the run.
 	empty  string
 	report record.Report
-	// delayed is the check that follows the run. It is nil if the run has already shown a mistake.
+	// delayed replays the log much later in virtual time, to detect a dependence on the clock. It is nil if the
+	// simulation has already found a bug.
 	delayed *delayedReplay
 	notes   notes
 
 	// mismatch describes the first result that differed between members. It is empty if there is none.
 	mismatch string
-	// mismatched is the node at which that result differed.
+	// mismatched is the point in the history at which two members first returned different results, or nil.
 	mismatched *historyNode
 	// call is the state machine call that is in progress, or nil.
 	call atomic.Pointer[call]
@@ -72,7 +73,8 @@ func newSimulation(s *settings, seed uint64) *simulation {
 	return r
 }
 
-// next returns the child of before for the event e. It creates that node if no member has reached it yet.
+// next returns the history node for the state that results from applying e in the state before. It creates the node if
+// no member has reached that state yet.
 func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
@@ -149,8 +151,9 @@ func (r *simulation) judge(violation string) mistake {
 	return mistake{text: r.failure}
 }
 
-// checker returns a checker for the log that leads to the failure or the mismatch, or else to the newest state of any
-// member.
+// checker returns a checker for the log that the simulated members have applied. If a state machine has failed, the log
+// ends at the failure. Otherwise it leads to the newest state of any member, unless that history omits an entry whose
+// results differed between members. Then it ends at that entry.
 func (r *simulation) checker() *checker {
 	newest := r.failed
 	for _, m := range r.members {
@@ -160,7 +163,8 @@ func (r *simulation) checker() *checker {
 		}
 	}
 	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
-		// A backup was restored after the mismatch, so the newest state's history does not include the mismatch.
+		// Members have returned different results for an entry, but restoring a backup has since removed that entry
+		// from the history. Check the log that ends with the entry instead.
 		newest = r.mismatched
 	}
 	var log []event

@@ -20,7 +20,8 @@ type checker struct {
 
 	// log has the events that the members have applied, followed by some repeated commands; see repeat.
 	log []event
-	// numApplied is the number of events in log that precede the repeated commands.
+	// numApplied is the number of events at the start of log that the members have really applied. The rest are extra
+	// commands added by [checker.repeat].
 	numApplied int
 	// saved has the snapshots that changesWhileSaving has taken, by the number of events that they cover.
 	saved map[int]*content
@@ -40,12 +41,13 @@ type checker struct {
 	canSetZone bool
 	// reference is the first replay, with which the other replays are compared.
 	reference *replayRun
-	// found is the index of the check in firstMistake that found a mistake, or one of the constants panics and hangs.
+	// found identifies the check that failed, by its index in the list in firstMistake. It is negative if a state
+	// machine has panicked or hung; see the constants panics and hangs.
 	found int
 
 	// machines are all state machines that the checker has created and must close.
 	machines []fsm.StateMachine
-	// first is the first of those machines. It is used to format commands in messages.
+	// first is the first state machine that the checker has created. It is used to format commands in messages.
 	first atomic.Pointer[fsm.StateMachine]
 	// at is the position in log of the event being applied. calls counts state machine calls, so that guard can detect
 	// a hang.
@@ -59,7 +61,7 @@ func newChecker(s *settings, log []event) *checker {
 	return &checker{settings: s, log: log, numApplied: len(log), saved: map[int]*content{}}
 }
 
-// saved is the snapshot of a member that has applied everything.
+// saved is a member's snapshot, taken after the member has applied the whole log.
 type saved struct {
 	id raft.PeerID
 	*content
@@ -246,8 +248,8 @@ func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
 	return err
 }
 
-// differ describes the first difference between two replays, in the results from event from on or in the final state.
-// It returns "" if there is none.
+// differ describes the first difference between two replays of the log, or returns "". It compares the results of the
+// events in c.log[from:], and then the final states.
 func (c *checker) differ(a, b *replayRun, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// farZone differs from most zones in the hour and the minute, and from UTC also in the date on
-// which virtual time begins.
+// farZone is an unusual time zone (UTC-9:30) that exposes code which depends on the local zone. Its hour and minute
+// differ from those of most zones. When virtual time begins, at midnight UTC, its date differs too.
 var farZone = time.FixedZone("far", -(9*60+30)*60)
 
 // canSetTimeZone reports whether a test may change time.Local. That requires that the test is not parallel, and that
