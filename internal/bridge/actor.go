@@ -34,7 +34,7 @@ type Warning struct{ Kind, Text string }
 type Member[N any] interface {
 	// Node returns the member.
 	Node() N
-	// Group returns the id of its group.
+	// Group returns the ID of the member's group.
 	Group() raft.GroupID
 	// Logger returns a logger that names the member and its group.
 	Logger() *slog.Logger

@@ -50,14 +50,14 @@ type Inside[N, A, R any] interface {
 // HostHandle gives the Host that embeds it an [Inside], and no exported method or field.
 type HostHandle[N, A, R any] struct{ inside Inside[N, A, R] }
 
-// NewHostHandle returns the handle for the inside of a Host.
+// NewHostHandle wraps i, the interface to a node.Host's internals, in a handle that the Host can embed.
 func NewHostHandle[N, A, R any](i Inside[N, A, R]) HostHandle[N, A, R] {
 	return HostHandle[N, A, R]{i}
 }
 
 func (h HostHandle[N, A, R]) open() Inside[N, A, R] { return h.inside }
 
-// InsideOf returns the inside of a Host.
+// InsideOf returns the interface to the internals of a node.Host, which the Host keeps in its embedded [HostHandle].
 func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A, R] {
 	return host.open()
 }

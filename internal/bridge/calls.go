@@ -9,7 +9,8 @@ import (
 
 // Counting is a state machine of package typed, which counts the calls of its commands and queries.
 type Counting interface {
-	// CountIn is called before the member starts.
+	// CountIn makes the state machine count its commands and queries in the given Calls. It is called before the member
+	// starts.
 	CountIn(*Calls)
 }
 
@@ -33,8 +34,9 @@ type CallCounters struct {
 // their counters, so adding a group costs no memory, and removing a group does not lower the counts. The zero value is
 // empty.
 type Calls struct {
-	mu     sync.Mutex
-	tables map[string]callTable // by the text of their methods
+	mu sync.Mutex
+	// tables has one set of counters for each distinct list of methods. The key is the list formatted as text.
+	tables map[string]callTable
 }
 
 type callTable struct {

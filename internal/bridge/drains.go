@@ -6,9 +6,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains holds the callbacks between a cluster and the autopilot of its directory group: which members should not vote,
-// whether the process needs the leader, and which machines discovery has reached. The pilot embeds it. It has no
-// exported method, so it adds nothing to the pilot's API.
+// Drains holds the callbacks between a cluster and the autopilot of its directory group, the Raft group that stores the
+// catalog of groups. The autopilot asks which members are drained and so should not vote, and whether this process
+// needs the leader. It also reports the machines that peer discovery has reached.
+//
+// The autopilot embeds Drains. Drains has no exported method, so it adds nothing to the autopilot's API.
 type Drains struct {
 	drained     atomic.Pointer[func(raft.PeerID) bool]
 	needsLeader atomic.Pointer[func() bool]
@@ -42,7 +44,8 @@ func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 // SetMet sets the function that [Met] calls. It must not block.
 func SetMet(h DrainsHolder, f func(raft.PeerID)) { h.drains().met.Store(&f) }
 
-// Met reports that discovery has exchanged a message with a machine.
+// Met calls the callback set by [SetMet], if any, to announce that peer discovery has exchanged a message with the peer
+// id.
 func Met(h DrainsHolder, id raft.PeerID) {
 	if f := h.drains().met.Load(); f != nil {
 		(*f)(id)

@@ -24,7 +24,8 @@ type Holdable interface {
 	Held() bool
 }
 
-// RestoreNoter is a state machine that wants to know raft.SnapshotMeta.Restored.
+// RestoreNoter is a state machine that needs the log index at which a backup was last restored. The member records that
+// index in raft.SnapshotMeta.Restored.
 type RestoreNoter interface {
 	// NotesRestore reports whether a restore in a group with this configuration is recorded. The result must depend
 	// only on c, because the method is called again whenever the restore is replayed.
@@ -39,8 +40,9 @@ const DeletionPatience = time.Minute
 
 // Delivering is a state machine that may deliver events. Only AwaitDeliveries blocks.
 type Delivering interface {
-	// MayDeliver reports whether the program has a feed, or the applied state has recorded a delivery. A feed is enough,
-	// because another member's program may have a delivery for it.
+	// MayDeliver reports whether the group may have events to deliver: this program has registered a typed.Feed, or the
+	// applied state records a delivery's progress. A feed without deliveries counts, because another member may run a
+	// program that delivers its events.
 	MayDeliver() bool
 	// Undelivered returns how many events wait in the state that this member has applied. An event counts once for each
 	// delivery that has yet to send it, even if only the state knows that delivery, and this member's program does not.

@@ -6,11 +6,12 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// VersionHold lets the state machine that embeds it keep its group's version from rising. Unlike a lower
-// Options.Version, a hold does not stop the member if the group's version has already risen.
+// VersionHold lets the state machine that embeds it prevent upgrades of the group's version
+// (raft.Configuration.Version). Setting a lower node.Options.Version would do that too, but would stop the member if
+// the group's version had already risen.
 type VersionHold struct{ held atomic.Bool }
 
-// HoldVersion keeps the version where it is, for as long as the member runs.
+// HoldVersion prevents the group's version (raft.Configuration.Version) from rising for as long as this member runs.
 func (h *VersionHold) HoldVersion() { h.held.Store(true) }
 
 func (h *VersionHold) hold() *VersionHold { return h }

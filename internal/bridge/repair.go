@@ -7,8 +7,8 @@ import "github.com/jraft-go/jraft/raft"
 type Repair struct {
 	// Proceed is called before each action of a step. An error cancels the step.
 	Proceed func(raft.GroupID) error
-	// Drained lists the drained processes. It replaces the Hosts' drain records, which the run neither reads nor
-	// propagates.
+	// Drained lists the processes that are being emptied of replicas. A repair uses only this list: it neither reads
+	// nor propagates the drain records that the Hosts store.
 	Drained []raft.PeerID
 	// Crashing lists the processes that are in a crash loop.
 	Crashing []raft.PeerID
