@@ -39,7 +39,7 @@ type Envelope struct {
 	Incarnation uint64
 	// Member is true if the receiver is in the sender's configuration.
 	Member bool
-	// Tentative is true if Life is not known to be committed.
+	// Tentative is true if the sender does not know yet whether the group's random ID, in the field Life, is committed.
 	Tentative bool
 	// Recovered is the term of the group's last forced recovery, or 0 if the sender knows of none.
 	Recovered uint64
