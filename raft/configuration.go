@@ -48,8 +48,8 @@ type Configuration struct {
 	Origin uint32
 	// Incarnations records, for each voter, the data directory whose votes count. See [Incarnation].
 	Incarnations []Incarnation
-	// Moved lists the members whose address has changed, until their data directories have new incarnations. Until
-	// then, a copy of such a directory at the old address can still vote.
+	// Moved lists the members that have changed their address, but whose data directories have no new ID
+	// ([Incarnation]) yet. While a member is listed, a copy of its data directory at the old address can still vote.
 	Moved []PeerID
 	// Life is a random ID that the group gets when it is bootstrapped. A group that is bootstrapped again, or imported
 	// from a backup, gets a different ID, and the members of the two groups reject each other. Life is 0 if the group

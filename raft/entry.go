@@ -187,10 +187,12 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 type SnapshotMeta struct {
 	Last          LogID         // the last entry that it covers
 	Configuration Configuration // the configuration in effect at Last
-	Time          time.Time     // the time of Last as state machines see it; zero during an install
-	Bytes         int64         // the snapshot's size, including its files
-	Files         int           // how many files the state machine has added
-	State         Index         // the last entry that the state machine was given; at most Last
+	// Time is the [Entry].Time that state machines see for the snapshot's last entry. It is zero while the snapshot is
+	// being installed.
+	Time  time.Time
+	Bytes int64 // the snapshot's size, including its files
+	Files int   // how many files the state machine has added
+	State Index // the last entry that the state machine was given; at most Last
 	// Mark is set for a metadata-only snapshot. It does not contain the state, because the state machine stores that
 	// itself (see fsm.Durable), or because the member is a [Witness].
 	Mark bool
