@@ -3,7 +3,8 @@ package replicator
 // Limits bound what is in flight to one follower.
 type Limits struct {
 	WindowMessages int // limits the unacknowledged AppendEntries messages; default 64
-	WindowBytes    int // limits the size of the entries in those messages; default 4 MiB
+	// WindowBytes limits the total size of the entries in unacknowledged AppendEntries messages. The default is 4 MiB.
+	WindowBytes int
 	// BatchBytes bounds the bytes of entries in one message; default 512 KiB. A larger entry is sent
 	// alone.
 	BatchBytes int

@@ -54,10 +54,12 @@ type Progress struct {
 	Incarnation      uint64
 	IncarnationSince time.Duration // when the leader first heard from this incarnation
 
-	// These fields let the leader tell the follower how fresh its state is. Clock is the reading of the follower's
-	// clock in its last reply. Inquiry is the value that Clock had when the latest heartbeat round to confirm
-	// freshness began. Every write that was acknowledged before the follower's clock showed FreshClock is in the log
-	// up to FreshIndex. The Raft core maintains these fields.
+	// These fields let the leader tell the follower how stale its state may be, measured on the follower's own clock.
+	// The Raft core maintains them.
+	//
+	// Clock is the follower's clock reading from its last reply. The leader copies Clock to Inquiry when it starts a
+	// heartbeat round, and Inquiry to FreshClock once a quorum has answered that round. So the log up to FreshIndex
+	// contains every write that was acknowledged before the follower's clock showed FreshClock.
 	Clock, Inquiry, FreshClock uint64
 	FreshIndex                 raft.Index
 
@@ -72,7 +74,9 @@ type Progress struct {
 	DiskFull bool // the follower's disk is so full that it is about to reject commands
 	NoRoom   bool // the follower has rejected commands for lack of space
 	Fetching bool // entries for the follower are being read from disk, so nothing is sent
-	Declined int  // how often the follower did not take over from this leader while the leader could not serve
+	// Declined counts the failed leadership transfers to this follower while the leader could not accept commands. Such
+	// a leader prefers the follower with the lowest count as its successor.
+	Declined int
 
 	limits       Limits
 	window       []sent // the unacknowledged messages with entries, oldest first; used only in Replicate
@@ -370,9 +374,9 @@ func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	return i, true
 }
 
-// AnnounceOverdue is like [Progress.AnnounceCommit], for a follower that should know by now that the log is committed
-// up to overdue, whether or not it has acknowledged those entries. The message may overtake the entries, so
-// AnnounceCommit still announces the index again after the acknowledgement.
+// AnnounceOverdue returns a commit index to send to the follower, if the follower has not been told yet that the index
+// overdue is committed. Unlike [Progress.AnnounceCommit], it includes entries that are sent but not acknowledged. The
+// message may overtake those entries, so AnnounceCommit announces the index again after the acknowledgement.
 func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok bool) {
 	if p.State != Replicate || min(overdue, p.Next-1) <= max(p.announcedCommit, p.announcedEarly) {
 		return 0, false
