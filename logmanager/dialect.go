@@ -9,34 +9,39 @@ import (
 // dialect collects every difference between the two versions of the log format, and between the stores that use them.
 // No other code checks the format version.
 type dialect struct {
-	// The first group of fields describes the stored format; see docs/internals/FORMAT.md.
+	// The fields from version to maxEntries describe the on-disk format; see docs/internals/FORMAT.md.
 
 	version uint32
 	// lastKind is the highest known record kind. Higher kinds come from a later release.
 	lastKind byte
 
-	// cutsByIndex is true if a truncation record contains only an index. Otherwise it contains the term and index of
-	// the last remaining entry, and can be replayed without the earlier entries. See barrier.
+	// cutsByIndex is true if a truncation record stores only an index. Replaying such a record requires the earlier
+	// entries, to look up the log's new last term; see the type barrier. If cutsByIndex is false, the record also
+	// stores that term.
 	cutsByIndex bool
-	// compactsAtOpening is true if replay compacts each log up to the base recorded in a segment's opening batch.
-	// Otherwise a restart restores all compacted entries whose segments still exist.
+	// compactsAtOpening is true if compactions survive a restart. The first batch of each segment records how far each
+	// log was compacted, and replay applies that. If the field is false, compacted entries reappear after a restart, as
+	// long as their segments exist.
 	compactsAtOpening bool
-	// groupsInOrder is true if groups are numbered 1, 2, 3, and a segment's opening batch lists them in that order.
+	// groupsInOrder is true if groups are numbered consecutively from 1, and the first batch of each segment must list
+	// them in that order.
 	groupsInOrder bool
 
-	// Earlier releases can't read a log that exceeds maxSegmentBytes or maxEntries.
+	// maxSegmentBytes limits the size of a segment file. Earlier releases can't read larger segments.
 	maxSegmentBytes int64
-	maxEntries      raft.Index // per group, between compactions
+	// maxEntries limits the number of uncompacted entries in one group's log. Earlier releases can't read longer logs.
+	maxEntries raft.Index
 
 	// The remaining fields tune the store for one group or for thousands.
 
-	// spanBytes, if not 0, makes the index sparse: one extent covers all of a group's batches that begin within this
-	// many bytes. It requires cutsByIndex, under which a truncation record never follows entries in the same batch.
+	// spanBytes, if not 0, makes the in-memory index sparse: it stores one file position per group for about this many
+	// bytes, and readers scan forward from there. A sparse index requires cutsByIndex, because only that format starts
+	// a new batch for each truncation.
 	spanBytes int64
 	// openSegments is how many complete segments stay open. Older segments are open only while they are being read.
 	openSegments int
-	// openings is the minimum size of a new segment, as a multiple of its opening batch. With many groups, that batch
-	// could otherwise fill the whole segment.
+	// openings sets the minimum size of a new segment, as a multiple of the size of its first batch. That batch records
+	// the state of every group, so with many groups it could otherwise fill the whole segment.
 	openings int64
 	// isolatesDamage is true if a corrupt batch loses only the log of its own group. Otherwise the store fails to
 	// open, unless snapshots cover the corrupt segment.
@@ -46,7 +51,7 @@ type dialect struct {
 	assertsWrites bool
 }
 
-// memberDialect is the dialect of [Segments].
+// memberDialect has the format settings of [Segments], the log store of a standalone member.
 var memberDialect = dialect{
 	version: segmentVersion, lastKind: recordReset,
 	cutsByIndex: true, groupsInOrder: true,
@@ -55,7 +60,7 @@ var memberDialect = dialect{
 	assertsWrites: true,
 }
 
-// hostDialect is the dialect of [Shared].
+// hostDialect has the format settings of [Shared], the log store that all groups of a Host share.
 var hostDialect = dialect{
 	version: sharedVersion, lastKind: recordLost,
 	compactsAtOpening: true,

@@ -5,13 +5,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// InitialWrite returns the write that must be applied to a store before a member can start from it, and whether such
-// a write is needed.
+// InitialWrite returns the write that initializes a store before a member starts from it. needed is false if there is
+// nothing to write.
 //
-// A new log gets the number random as its incarnation; see [raft.Incarnation]. That number must be durable before the
-// member first votes or acknowledges an entry. If the store is empty and the group's initial voters are known, their
-// configuration becomes entry 1 of term 0. That entry has the same bytes on every member, so the logs agree on it as if
-// a leader had sent it (§5.3, Log Matching).
+// A new log stores the parameter random as its unique ID; see [raft.Incarnation]. The ID must be durable before the
+// member first votes or acknowledges an entry.
+//
+// If the store is empty and the configuration first has voters, that configuration becomes entry 1 of term 0. The entry
+// is identical on every member, so the logs agree on it as if a leader had sent it (§5.3, Log Matching).
 func InitialWrite(
 	group raft.GroupID, s *Stored, first raft.Configuration, random uint64,
 ) (w Write, needed bool) {

@@ -69,9 +69,11 @@ type preparer struct {
 	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
 	// failures is logged.
 	failing bool
-	// durableAtProbe is the value of stream.durable at the last call of raiseMarkIfIdle.
+	// durableAtProbe is the sequence number of the newest durable batch at the previous periodic check. raiseMarkIfIdle
+	// uses it to measure how busy the log is.
 	durableAtProbe uint64
-	// durableAtRaise is the value of stream.durable at the last attempt to raise the watermark.
+	// durableAtRaise is the batch sequence number that raiseMarkIfIdle last tried to write to the watermark file. It
+	// prevents repeated attempts while the log is unchanged.
 	durableAtRaise uint64
 }
 
@@ -97,8 +99,8 @@ func (s *stream) stopPreparer() {
 // log has large writes, which gain little from the zeros, and complete filling would double the bytes written.
 const fillPause = 500 * time.Millisecond
 
-// probePause is how often the free disk space is measured, since other programs use the disk too. It is also how
-// often the watermark of a slowly growing log is raised.
+// probePause is the interval between two background checks. Each check measures the free disk space, which other
+// programs use too. If the log is nearly idle, the check also records the log's end in the watermark file.
 const probePause = time.Second
 
 func (s *stream) prepareLoop() {
@@ -137,7 +139,8 @@ func (s *stream) prepareSome() (more bool) {
 	}
 	select {
 	case <-time.After(fillPause):
-	case <-s.preparer.wake: // the spare segment was taken, or old segments can be removed
+	// End the pause early if the writer has started a new segment, or if old segments can be removed.
+	case <-s.preparer.wake:
 	case <-s.preparer.stop:
 		return false
 	}

@@ -6,20 +6,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each segment begins with the state of every group. So any segment can become the log's first, provided that no group
-// has live entries in earlier segments. Replay then takes each group's base from the last entry recorded at the start
-// of that segment. If dialect.cutsByIndex is set, no later record may truncate that entry, because the terms of the
-// entries before it would be unknown.
+// This file keeps old segments from being removed while replay needs them to interpret a truncation.
+//
+// Each segment begins with the state of every group, including the term and index of its last entry. So replay can
+// normally start at any segment, once the earlier ones have no live entries. But a later record may truncate that last
+// entry. If truncation records store only an index (dialect.cutsByIndex), the term of the new last entry can then be
+// found only in an earlier segment.
 
-// barrier forbids the log to begin with a segment whose number is in (after, upTo]. At the start of each such
-// segment, a group's log ended with entries that a record in segment upTo later removed.
+// barrier is a range (after, upTo] of segment numbers, none of which may become the log's oldest segment. The reason is
+// a truncation or reset record in segment upTo. It removes entries as far back as segment after, so it can't be
+// replayed without that segment.
 type barrier struct{ after, upTo uint64 }
 
-// barriers are ordered by upTo.
+// barriers lists the ranges of segments at which replay can't start, sorted by the end of the range.
 type barriers []barrier
 
-// addBarrier adds the barrier, if any, that is needed to remove g's entries after index last. It is called before the
-// truncation or reset record is written to the last segment. The index must not be below g's base.
+// addBarrier is called before a truncation or reset record removes g's entries after index last. If those entries begin
+// in an older segment, and replay needs that segment to interpret the record, addBarrier ensures that it is kept as
+// long as the record. last must be at least g.base.Index.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return
@@ -29,8 +33,8 @@ func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	}
 }
 
-// before returns the highest segment number, at most n, that no barrier excludes. One backward pass is enough,
-// because n only decreases.
+// before returns the highest segment number, at most n, at which replay can start: one that lies in no barrier's range.
+// One backward pass over the sorted barriers is enough, because n only decreases.
 func (all barriers) before(n uint64) uint64 {
 	for _, b := range slices.Backward(all) {
 		if b.after < n && n <= b.upTo {
@@ -40,7 +44,8 @@ func (all barriers) before(n uint64) uint64 {
 	return n
 }
 
-// from returns the barriers that still apply once the log begins with segment number first.
+// from drops the barriers that become obsolete when the segments numbered below first are removed, and returns the
+// rest.
 func (all barriers) from(first uint64) barriers {
 	return slices.DeleteFunc(all, func(b barrier) bool { return b.upTo <= first })
 }

@@ -79,7 +79,8 @@ func (d *direct) open(files vfs.FS, seg *segment) {
 	}
 }
 
-// loadTail reads the beginning of the last block, unless the last append has left it in memory.
+// loadTail reads the segment's partly filled last block into d.tail, unless it is already cached. Direct I/O writes
+// whole blocks, so the next append must write these bytes again. It returns false if the read fails.
 func (d *direct) loadTail(from, end int64) bool {
 	if d.end != end {
 		tail := make([]byte, end-from, d.file.BlockBytes())

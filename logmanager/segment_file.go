@@ -15,14 +15,17 @@ import (
 
 // segment is one file of the log.
 type segment struct {
-	number     uint64
-	salt       uint32 // mixed into the checksums of batch headers; see batch
-	name       string // the path
-	size       int64
-	start      uint64 // the offset in the stream: the total size of earlier segments since the log was opened
-	filled     int64  // the end of the blocks that have been written; later space is only allocated
-	file       vfs.File
-	hasOpening bool // the segment's opening batch has been added
+	number uint64
+	salt   uint32 // mixed into the checksums of batch headers; see batch
+	name   string // the path
+	size   int64
+	// start is the segment's offset if all segment files were concatenated. Offset 0 is the segment that was oldest
+	// when the log was opened.
+	start  uint64
+	filled int64 // the end of the blocks that have been written; later space is only allocated
+	file   vfs.File
+	// hasOpening is true once the segment has its first batch, which records the state of every group.
+	hasOpening bool
 	stale      bool // the file is reused: old bytes may follow the last batch
 
 	uncached atomic.Bool // the segment was opened for direct I/O
@@ -30,7 +33,9 @@ type segment struct {
 	// stream.retired.mu guards the following fields.
 	readers int
 	closed  bool
-	parked  bool // the file is open only while it has readers, and nil otherwise
+	// parked is true for an old segment whose file is opened only while it is being read. At other times, the field
+	// file is nil.
+	parked bool
 }
 
 var errUnreadable = errors.New("unreadable")
@@ -75,19 +80,20 @@ func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 // Invariant: a file named log-N.seg has a durable header. Its space without batches is allocated, and contains zeros
 // or, in a reused file, old bytes.
 type segmentMaker struct {
-	files              vfs.FS
-	dir                string
-	dirHandle          vfs.Dir // the open handle of dir
-	owner              identity
-	salt               uint64 // see SegmentOptions
+	files     vfs.FS
+	dir       string
+	dirHandle vfs.Dir // the open handle of dir
+	owner     identity
+	// salt is the random value from which each segment's checksum salt is derived; see SegmentOptions.Salt.
+	salt               uint64
 	firstSize, maxSize int64  // FirstSegmentBytes and MaxSegmentBytes
 	next               uint64 // number of the next segment
 	size               int64  // planned size of the next segment
 	version            uint32
 }
 
-// fillBytes is how much of a spare segment is zeroed and synced at once. It bounds how long a Write must wait for the
-// spare.
+// fillBytes is how much of the preallocated next segment is zeroed and synced in one step. A Write that needs the
+// segment waits for at most one such step.
 const fillBytes = 512 << 10
 
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
@@ -208,7 +214,7 @@ func (m *segmentMaker) current() string {
 	return path.Join(m.dir, segmentName(m.next-1)+segmentSuffix)
 }
 
-// setNext sets the number and the size of the segment that follows s.
+// setNext plans the segment that follows s. It gets the next number and twice the size, within the configured limits.
 func (m *segmentMaker) setNext(s *segment) {
 	m.next = s.number + 1
 	m.size = min(max(2*s.size, m.firstSize), m.maxSize)

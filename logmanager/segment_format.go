@@ -90,7 +90,8 @@ func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	return b
 }
 
-// readHead verifies the segment header b, including that who owns the log, and sets s.salt and s.stale from it.
+// readHead verifies the segment header b, and sets s.salt and s.stale from it. The header must have the given owner and
+// format version.
 func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	name := s.name
 	if err := checkHead(name, b); err != nil {
@@ -190,7 +191,7 @@ type batch struct {
 // padded returns the size of the payload with the zeros that align the next batch.
 func (h *batch) padded() int64 { return (int64(h.payload) + alignment - 1) &^ (alignment - 1) }
 
-// first returns the sequence of the first batch in the same append.
+// first returns the sequence number of the first batch that was written and synced together with h.
 func (h *batch) first() uint64 { return h.sequence - uint64(h.back) }
 
 func (h *batch) encode(b []byte, salt uint32) {
@@ -261,7 +262,8 @@ func recordBody(record []byte) ([]byte, bool) {
 	return record[recordHead:], true
 }
 
-// The bodies of the records that are not entries:
+// The following functions encode the records other than log entries. The table lists the fields in the body of each
+// kind of record. A field marked "the rest" extends to the end of the body.
 //
 //	truncate    index uint64: this entry and all after it are removed
 //	hard state  term uint64, vote and incarnation (the rest, see raft.HardState.AppendVote)

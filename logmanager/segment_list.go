@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// list returns the sorted numbers of the segments, checks that they have no gap, and removes leftover spare files. It
-// can't detect missing segments at the front; the member does so by comparing the log's first entry with its
-// snapshots.
+// list returns the sorted numbers of the segment files, and checks that they are consecutive. It also removes
+// preallocated segments that were never used. It can't tell whether the oldest segments are missing; the member detects
+// that by comparing the log's first entry with its snapshots.
 func (s *stream) list() (numbers []uint64, err error) {
 	names, err := s.files.List(s.dir)
 	if err != nil {

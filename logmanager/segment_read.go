@@ -27,7 +27,8 @@ type reader struct {
 	window
 }
 
-// batches collects a group's entries up to index to, by scanning the batches from offset at.
+// batches scans the segment batch by batch, starting at the given offset, and appends one group's entries to r.entries.
+// The parameter to is the last index wanted.
 func (r *reader) batches(group uint32, at int64, to raft.Index) error {
 	for r.next <= to && !r.full {
 		head, err := r.read(at, batchHead)
@@ -48,7 +49,8 @@ func (r *reader) batches(group uint32, at int64, to raft.Index) error {
 	return nil
 }
 
-// batch collects entries up to index to from one batch, whose payload lies between the offsets at and end.
+// batch appends the entries in the byte range [at, end) of one batch to r.entries. The parameter to is the last index
+// wanted.
 func (r *reader) batch(at, end int64, to raft.Index) error {
 	for at < end && r.next <= to && !r.full {
 		b, err := r.read(at, int(min(raft.MinFrame, end-at)))
@@ -91,7 +93,8 @@ func (r *reader) entry(at int64, n int, index raft.Index) error {
 	if e.Index != r.next {
 		return corrupt(r.segment.name, at, fmt.Sprintf("found entry %d, want %d", e.Index, r.next))
 	}
-	if r.bytes == 0 { // assume that the other entries are as large as the first
+	// At the first entry, preallocate the result, assuming that the other entries have the same size.
+	if r.bytes == 0 {
 		r.entries = slices.Grow(r.entries, min(int(r.hi-r.next)+1, r.maxBytes/n+1, chunkBytes/32))
 	}
 	r.entries = append(r.entries, e)

@@ -50,7 +50,7 @@ func (s *stream) recover() error {
 	return s.raiseMark()
 }
 
-// streamEnd is the end of the stream as found on disk, in the last segment.
+// streamEnd describes the last writes that recovery has found in the newest segment.
 type streamEnd struct {
 	lastAppendAt int64 // the offset at which the last complete append begins
 	// data is the content of the last append, as recovery read and verified it. Reading the append again would be
@@ -134,8 +134,9 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 	return end, err
 }
 
-// wasDurable reports whether the watermark or a later append proves that the batch at s.end, in the
-// last segment, was once complete.
+// wasDurable reports whether the invalid batch h, at offset s.end of the last segment, is known to have been synced. If
+// so, it is corrupt rather than a torn write. The proof is either the watermark file, or a valid batch header from a
+// later write.
 func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	if h.sequence <= s.mark.newest.sequence {
 		return true
@@ -144,7 +145,9 @@ func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	for at, next := s.end, *h; next.first() <= h.sequence; {
 		at += batchHead + next.padded()
 		if valid, _ := w.head(&next, at); !valid {
-			return false // checkEnd searches further, and reports any read error
+			// No later write was found. A read error can be ignored here, because checkEnd scans the rest of the
+			// segment and reports it.
+			return false
 		}
 	}
 	return true
@@ -153,22 +156,22 @@ func (s *stream) wasDurable(seg *segment, h *batch) bool {
 // frontRemoved reports whether the stream's oldest segments have been removed.
 func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 
-// checkEnd decides what the bytes after the last valid batch of a segment mean:
+// checkEnd classifies the bytes after the last valid batch of a segment:
 //
-//   - Zeros are the end of the segment. But if the next segment continues with a later batch,
-//     batches are missing, and that is damage.
-//   - Anything else in a segment that has a successor is damage, because the segment was durable
-//     before the successor got its name.
-//   - Other bytes in the last segment are an append that a crash has interrupted. But they are damage if a batch
-//     of a later append follows, because an append begins only when the previous one is durable.
+//   - Zeros are the normal end of a segment, unless the batch numbers in the next segment reveal a gap.
+//   - Nonzero bytes in any segment but the last are corruption, because a segment is synced before the next one is
+//     started.
+//   - Nonzero bytes in the last segment are a torn append. But they are corruption if a batch of a later append
+//     follows, because an append begins only when the previous one is durable.
 //
-// checkEnd returns the offset at which the interrupted append ends. In a reused file, only valid batch headers
-// distinguish that append from old bytes.
+// checkEnd returns the offset at which the torn append ends. A recycled file also contains old data, so there the torn
+// append is recognized only by its valid batch headers.
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		closed := s.clean && s.end > segmentHead
-		// The zeros in a reused file are known to be durable only after a clean shutdown.
+		// A recycled file may still have old data on disk, although it reads as zeros. Keep it marked for zeroing if it
+		// is the last segment and the shutdown was not clean.
 		seg.stale = seg.stale && last && !closed
 		return torn, err
 	}
@@ -218,13 +221,14 @@ func withoutZeros(b []byte) int {
 	return len(b)
 }
 
-// rewriteEnd makes the end of the recovered stream durable before the member relies on it.
+// rewriteEnd makes the end of the recovered log durable, before the member relies on it.
 //
-// It rewrites the last append unless the watermark covers it. That append may exist only in the page cache, after a
-// kill or after a failed sync, which some kernels report only once. It also overwrites an incomplete append with
-// zeros, because a remnant could later look like the continuation of the next append.
+// The last complete append may exist only in the page cache, if the process was killed or its sync failed. Syncing
+// again is not enough, because some kernels report a failed sync only once. So rewriteEnd writes that append again,
+// unless the watermark proves it durable.
 //
-// A crash during rewriteEnd is harmless, because only the bytes of the incomplete append change.
+// It also overwrites a torn append with zeros, so that the remains can't be mistaken for part of the next append. A
+// crash during rewriteEnd is harmless, because only the torn bytes change.
 func (s *stream) rewriteEnd(last streamEnd) error {
 	seg := s.last()
 	if last.tornEnd > s.end {

@@ -73,12 +73,14 @@ func (r *retired) closeLive(s *segment) error {
 
 func (s *segment) closeFile() error {
 	if s.parked {
-		return nil // a parked segment's file is closed by its last reader
+		// This segment's file is open only during reads, and the last reader closes it.
+		return nil
 	}
 	return s.file.Close()
 }
 
-// release undoes acquire. It reports whether this reader may have been blocking the removal of retired segments.
+// release ends a read of s that began with acquire. It returns true if s is waiting to be deleted and this was its last
+// reader, so that the caller should trigger the deletion.
 func (r *retired) release(s *segment) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,8 +89,8 @@ func (r *retired) release(s *segment) bool {
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
-// remove removes the files of the retired segments. The files can only be removed together, so remove does nothing
-// while any of them is being read.
+// remove deletes the files of the segments that the log no longer needs. They must be deleted together, so remove does
+// nothing while any of them is being read.
 func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()
@@ -138,12 +140,11 @@ func (r *retired) close() error {
 	return err
 }
 
-// removeSegments removes the files of the closed segments in list, which are all segments before the log's new first
-// segment. It may be retried after an error.
+// removeSegments deletes the files of the segments in list. They must be closed, and be the oldest segments of the log.
+// The call may be retried after an error.
 //
-// After a crash, the log must not begin in the middle of list. So removeSegments first renames the last segment in list
-// durably, adding retiredSuffix. That name records that the log begins after this segment. The renamed file is removed
-// last.
+// The removal must be atomic across crashes. So removeSegments first durably renames the newest of these files, giving
+// it retiredSuffix. Recovery ignores all segments up to a file with that suffix. The renamed file is deleted last.
 func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {

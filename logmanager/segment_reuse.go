@@ -13,9 +13,9 @@ import (
 // Only the last segment ever has old bytes after its batches. Releases that predate reuse treat those bytes as an
 // interrupted append, and remove them. In any other segment, old bytes would count as corruption.
 
-// reuse turns the closed file of a retired segment into the spare. The file replaces an existing spare unless that is
-// completely filled. There is never a second spare, so reuse takes no extra space. If reuse returns false, the caller
-// removes the file.
+// reuse recycles the closed file of an obsolete segment as the next segment. If a next segment has already been
+// preallocated, reuse replaces it, unless it has been completely zero-filled. Only one such file is kept, so recycling
+// takes no extra space. If reuse returns false, the caller must delete the old file.
 func (p *spares) reuse(old *segment) bool {
 	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false
@@ -25,7 +25,8 @@ func (p *spares) reuse(old *segment) bool {
 	defer func() {
 		p.mu.Unlock()
 		if replaced != nil {
-			p.free(replaced.file) // outside the lock, so that no Write waits for it
+			// Free the replaced file's disk space after unlocking, so that this does not block a Write.
+			p.free(replaced.file)
 		}
 	}()
 	m := &p.maker
@@ -42,11 +43,13 @@ func (p *spares) reuse(old *segment) bool {
 	return p.ready != nil
 }
 
-// convert turns a retired segment's file into the next segment. It returns nil if that fails.
+// convert recycles the file of an obsolete segment as the next segment, by renaming it and writing a new header. It
+// returns nil if that fails.
 func (m *segmentMaker) convert(old *segment) *segment {
 	s := &segment{
 		number: m.next, salt: segmentSalt(m.salt, m.next), size: old.size, filled: old.size, stale: true,
-		// Keep the old segment number, so that a leftover file can't collide with a later spare.
+		// Use the old segment's number in the temporary name. If the file is left behind, it then can't collide with
+		// the temporary file of a later segment.
 		name: path.Join(m.dir, segmentName(old.number)+spareSuffix),
 	}
 	err := m.files.Rename(old.name, s.name)
@@ -54,11 +57,13 @@ func (m *segmentMaker) convert(old *segment) *segment {
 		s.file, err = m.files.Open(s.name)
 	}
 	if err != nil {
-		_ = m.files.Remove(s.name) // a leftover is removed when the store is next opened
+		// Ignore the error. A leftover temporary file is removed when the store is next opened.
+		_ = m.files.Remove(s.name)
 		return nil
 	}
 	if m.writeHead(s) != nil {
-		_ = m.discard(s) // a leftover is removed when the store is next opened
+		// Ignore the error. A leftover temporary file is removed when the store is next opened.
+		_ = m.discard(s)
 		return nil
 	}
 	return s

@@ -15,14 +15,19 @@ const (
 	RecordTruncate  RecordKind = "truncate"   // removes the entries from At.Index on; At.Term is not set
 	RecordReset     RecordKind = "reset"      // removes all entries; the log continues after At
 	RecordGroup     RecordKind = "group"      // begins the log of Group
-	RecordState     RecordKind = "state"      // repeats HardState and the last entry, At, at the start of a file
-	RecordClose     RecordKind = "close"      // marks a clean shutdown of the store
+	// RecordState is a checkpoint of a group at the start of a segment file. It has the group's HardState, and its last
+	// entry in At.
+	RecordState RecordKind = "state"
+	RecordClose RecordKind = "close" // marks a clean shutdown of the store
 
-	// The remaining kinds occur only in the log of a Host.
+	// The following kinds of record occur only in a [Shared] log.
 
-	RecordRemove RecordKind = "remove" // removes Group, or repeats its tombstone
-	RecordMove   RecordKind = "move"   // completes a copy of the log of Group, which ends with At
-	RecordLost   RecordKind = "lost"   // the log of Group is damaged
+	// RecordRemove marks Group as removed. The record is repeated at the start of later segment files.
+	RecordRemove RecordKind = "remove"
+	// RecordMove records that the entries of Group, up to At, have been copied to newer files so that old files can be
+	// deleted.
+	RecordMove RecordKind = "move"
+	RecordLost RecordKind = "lost" // the log of Group is damaged
 )
 
 // Record is one record in the files of a log. Kind determines which of Entry, HardState and At are set.
@@ -36,12 +41,12 @@ type Record struct {
 	At        raft.LogID
 }
 
-// Scan calls visit for each record in the log in dir, oldest first: also for entries that were
-// truncated or compacted later. It changes nothing. It returns the first error of visit, or
-// [raft.ErrCorrupt] where the log is damaged.
+// Scan calls visit for each record of the log in dir, oldest first. That includes entries that were later truncated or
+// compacted. Scan changes nothing. It returns the first error of visit, or [raft.ErrCorrupt] if it reaches corrupt
+// data.
 //
-// In the log of a Host, an entry that was moved appears once for each copy, and damage to one group
-// is a [RecordLost] at the end.
+// In a [Shared] log, an entry is visited several times if [Shared.Reclaim] has copied it. Corruption that affects only
+// one group is reported as a [RecordLost] at the end of the scan.
 func Scan(dir string, visit func(*Record) error) error {
 	who, version, err := identify(dir)
 	if err != nil {

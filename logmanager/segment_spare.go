@@ -14,13 +14,15 @@ import (
 // spares prepares the next segment, called the spare, ahead of time. The mutex is held while the spare is created or
 // a part of it is filled, so a Write that needs the spare waits for at most one such step.
 type spares struct {
-	mu     sync.Mutex
-	maker  segmentMaker
-	ready  *segment // the spare, under its temporary name, or nil
-	purged uint64   // segments up to this number may contain purged data, and are not reused
+	mu    sync.Mutex
+	maker segmentMaker
+	// ready is the preallocated next segment, which still has its temporary name. It is nil if there is none.
+	ready *segment
+	// The files of the segments up to number purged are not recycled, because they may contain data of removed groups.
+	purged uint64
 	closed bool
 
-	// room is how many bytes can be written after the current segment; see Segments.Room.
+	// room estimates how many bytes of disk space are available for further segments; see Segments.Room.
 	room atomic.Int64
 	// copyRoom is how many bytes can be written in total on a nearly full copy-on-write file system, where even
 	// overwrites need new space. In all other cases, copyRoom is math.MaxInt64.
@@ -37,9 +39,11 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure updates the estimate of how much can be written after the current segment. The estimate is the size of the
-// spare or half of the free space, whichever is larger. Only half counts, because other programs use the disk too. The
-// free space does not reveal an exhausted quota, so the caller passes the error of a failed write as cause.
+// measure updates p.room, the estimated disk space for further segments. It is the size of the preallocated next
+// segment or half of the free space, whichever is larger. Only half counts, because other programs use the disk too.
+//
+// cause is the error of the preceding write, if any. If it is ErrNoSpace, the free space counts as 0, because the
+// figure that the system reports ignores quotas.
 func (p *spares) measure(cause error) {
 	room := p.maker.free()
 	if room != math.MaxInt64 { // math.MaxInt64 means unknown
@@ -59,8 +63,8 @@ func (p *spares) measure(cause error) {
 	p.room.Store(room)
 }
 
-// prepare creates the spare if there is none, and otherwise fills the next part of the spare. It returns false if
-// nothing is left to do.
+// prepare does one step of preparing the next segment: it creates the file, or zero-fills another part of it. It
+// returns false if nothing is left to do.
 func (p *spares) prepare() (more bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,7 +73,9 @@ func (p *spares) prepare() (more bool, err error) {
 	}
 	defer func() { p.measure(err) }()
 	if p.ready != nil && p.ready.size < p.maker.size && p.maker.affordableSize(0) >= 2*p.ready.size {
-		if err := p.maker.discard(p.ready); err != nil { // there is now space for a larger spare
+		// The next segment was created smaller than planned, for lack of disk space. There is more space now, so
+		// recreate it.
+		if err := p.maker.discard(p.ready); err != nil {
 			return false, err
 		}
 		p.ready = nil

@@ -22,7 +22,8 @@ func (s *stream) write(batch []Write) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = errUnfinished // remains set if an invariant check panics
+	// Mark the store as failed until the write completes, so that it stays failed if the write panics.
+	s.failed = errUnfinished
 	for s.done.writes < len(batch) {
 		err := s.content.add(&batch[s.done.writes])
 		if err != nil {
@@ -40,8 +41,8 @@ func (s *stream) write(batch []Write) error {
 	return nil
 }
 
-// interrupt records err as the result of a Write. Any error but [ErrAgain] fails the store permanently. After
-// ErrAgain, everything up to s.done is durable or buffered, and the rest has not been started.
+// interrupt records err as the result of a Write, and returns it. Any error but [ErrAgain] fails the store permanently.
+// After ErrAgain, the retry resumes at the position s.done; everything before it is already buffered or durable.
 func (s *stream) interrupt(err error) error {
 	s.failed = err
 	if errors.Is(err, ErrAgain) {
@@ -50,8 +51,9 @@ func (s *stream) interrupt(err error) error {
 	return err
 }
 
-// step records how far a call of Write has got. The field writes counts the writes that were added completely. For the
-// next write, part is the last part that was added, and entries counts the added entries.
+// step is the position at which an interrupted Store.Write resumes. writes counts the elements of its batch that are
+// completely buffered. Within the following element, part says whether the hard state, reset and truncation are
+// buffered, and entries counts the buffered entries.
 type step struct {
 	writes  int
 	part    part
@@ -81,8 +83,8 @@ func (s *stream) last() *segment { return s.segments[len(s.segments)-1] }
 // fresh reports whether the last segment has no batch yet.
 func (s *stream) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
 
-// reserve ensures that the open batch belongs to the group with this number, and that a record of n bytes fits into
-// both the batch and the last segment.
+// reserve prepares the write buffer for a record of n bytes that belongs to the group with this number. It starts a new
+// batch if the current one is full or belongs to another group. It starts a new segment if the record does not fit.
 func (s *stream) reserve(number uint32, n int) error {
 	if s.batchStart >= 0 {
 		payload := len(s.buf) - s.batchStart - batchHead
@@ -130,7 +132,9 @@ func (s *stream) rotate(n int64) error {
 	s.push(seg)
 	s.end, s.opening = segmentHead, segmentHead+s.content.openingBytes()
 	s.preparer.notify()
-	s.mayRetire = true // the old segment may have been needed only for the state of groups without entries
+	// Check whether the previous segment can now be removed. It may have no live entries, and the new segment repeats
+	// the state of every group.
+	s.mayRetire = true
 	return s.raiseMark()
 }
 
@@ -205,7 +209,9 @@ func (s *stream) writeCached(seg *segment) error {
 // batch as corruption, and not as an interrupted write. Every segment reserves space for this batch.
 func (s *stream) writeClose() error {
 	if s.fresh() {
-		return nil // the existence of this segment already proves that all earlier batches are complete
+		// An empty segment needs no shutdown record. It was started only after all earlier batches were durable, so it
+		// already proves that they are complete.
+		return nil
 	}
 	s.beginBatch(0)
 	at := len(s.buf)

@@ -23,7 +23,8 @@ type Shared struct {
 	mu       sync.RWMutex
 	visible  map[raft.GroupID]*sharedGroup // readers look only at sharedGroup.durable
 	readable []*segment                    // oldest first
-	notes    map[raft.GroupID]string       // the notes of the durable tombstones
+	// notes maps each durably removed group to the note that was passed to Remove.
+	notes map[raft.GroupID]string
 
 	// The fields below belong to the goroutine that writes.
 
@@ -39,8 +40,8 @@ type Shared struct {
 	purge      purge
 	admitted   map[raft.GroupID]projectedLog // scratch space for Admit
 
-	// oldestNeeded is the position in segments of the oldest segment that any group needed at the last retireFront.
-	// It need not be recomputed until a group that needs this segment loses entries.
+	// oldestNeeded caches the position in s.segments of the oldest segment that some group still needs. retireFront
+	// computes it. It need not be recomputed until entries are removed from a group that needs this segment.
 	oldestNeeded int
 }
 
@@ -52,7 +53,9 @@ var (
 // sharedGroup is the writer's view of a group, including changes that are not durable yet.
 type sharedGroup struct {
 	groupLog
-	durable groupLog // the view for readers, as of the last publish; guarded by Shared.mu
+	// durable is the version of the group's log that readers see. It excludes changes that are not synced yet.
+	// Shared.mu guards it.
+	durable groupLog
 
 	id      raft.GroupID
 	slot    int  // the group's position in Shared.groups
@@ -62,10 +65,11 @@ type sharedGroup struct {
 	// skipping is true if replay has missed a batch of the group. Replay then ignores the group's records until it
 	// finds one with the complete state.
 	skipping bool
-	// damagedIn is the number of the segment with a corrupt batch of the group. It is 0 if there is no such batch, or
-	// once a segment's opening batch has recorded the loss.
+	// damagedIn is the number of the segment in which a corrupt batch of this group was found, or 0 if there is none.
+	// It is reset to 0 once a new segment records that the group's log is lost.
 	damagedIn uint64
-	// unreadable is true if a move failed to read the group's entries, and no entry has been removed since.
+	// unreadable is set if Reclaim has failed to read the group's entries for copying. Reclaim does not try again until
+	// some of the entries have been removed.
 	unreadable bool
 }
 
@@ -116,9 +120,9 @@ func (s *Shared) Check() error { return s.check() }
 // electionBytes is the space reserved for each group. It is enough for three elections.
 const electionBytes = 1 << 10
 
-// Room implements [BoundedStore], for all groups together. It excludes two reserves. The first lets every group still
-// elect a leader. The second is for the copies that [Shared.Reclaim] makes, and is an eighth of the log, but at most
-// one segment.
+// Room implements [BoundedStore], for all groups together. The result excludes space that is reserved so that every
+// group can still elect a leader. It also excludes working space for [Shared.Reclaim]: an eighth of the log's size, but
+// at most one segment.
 func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
@@ -164,9 +168,10 @@ func (s *Shared) GroupBytes(id raft.GroupID) int64 {
 
 // Usage says how large a [Shared] log is.
 type Usage struct {
-	Groups    int   // the number of groups, not counting removed groups
-	Segments  int   // the number of files, not counting the preallocated next one or those about to be removed
-	Bytes     int64 // the total size of the counted files
+	Groups   int // the number of groups, not counting removed groups
+	Segments int // the number of files, not counting the preallocated next one or those about to be removed
+	// Bytes is the total size of the files that the field Segments counts.
+	Bytes     int64
 	LiveBytes int64 // the sum of [Shared.GroupBytes]
 }
 
@@ -188,7 +193,7 @@ func totalSize(segments []*segment) (n int64) {
 	return n
 }
 
-// markDirty queues g for the next publish.
+// markDirty notes that g has changed, so that the change is made visible to readers once it is durable.
 func (s *Shared) markDirty(g *sharedGroup) {
 	if !g.dirty {
 		g.dirty = true
@@ -203,7 +208,8 @@ func (s *Shared) publish() {
 	for _, g := range s.dirty {
 		switch {
 		case g.removed:
-			delete(s.visible, g.id) // if the id was reused, the new group comes later in s.dirty
+			// If a group with the same id has been created since, a later iteration of this loop adds it again.
+			delete(s.visible, g.id)
 		case g.durable.number == 0:
 			s.visible[g.id] = g
 		}

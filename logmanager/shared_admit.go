@@ -45,8 +45,10 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 type projectedLog struct {
 	term       raft.Term
 	base, last raft.LogID
-	runs       runs  // shared with the group, and clipped so that an append copies it
-	err        error // if not nil, all further writes of the group are rejected
+	// runs has the terms of the entries. The slice shares its array with the real log, so its capacity is clipped to
+	// make append copy it.
+	runs runs
+	err  error // if not nil, all further writes of the group are rejected
 }
 
 // projectLog returns the current state of g. For a new group, g is nil.
@@ -69,7 +71,8 @@ func (o *projectedLog) apply(w *Write, d *dialect) error {
 	return o.err
 }
 
-// advance applies w to o. It returns a description of what is invalid in w, or "" if w is valid.
+// advance validates the write w, and simulates its effect on the log. It returns the reason why w is invalid, or "" if
+// it is valid.
 func (o *projectedLog) advance(w *Write, maxEntries raft.Index) string {
 	if hs := w.HardState; hs != nil {
 		if hs.Term < o.term || len(hs.Vote) > raft.MaxIDBytes {

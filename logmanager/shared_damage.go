@@ -9,12 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A batch header names its group, and has its own checksum. If dialect.isolatesDamage is set, a corrupt payload
-// therefore loses only that group's log, up to the corrupt batch. Replay skips the group until a segment's opening
-// batch or a completed move supplies its whole state. If the missing entries turn out to be compacted, moved or covered
-// by a snapshot, nothing is lost.
+// This file handles corruption that is found during replay.
 //
-// Without isolatesDamage, replay can only skip whole segments at the front of the log; see replayCovered.
+// A batch header names its group, and has its own checksum. So if dialect.isolatesDamage is set, a corrupt payload
+// affects only that group, which loses its log up to that batch. Replay ignores the group's records until it finds the
+// group's complete state again: at the start of a segment, or in a copy that Reclaim has made. Nothing is lost if the
+// missing entries were compacted, copied, or covered by a snapshot.
+//
+// Without isolatesDamage, replay can only skip the oldest segments entirely; see replayCovered.
 
 func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	if !s.dialect.isolatesDamage {
@@ -66,8 +68,9 @@ func (s *Shared) settleDamage() error {
 	return nil
 }
 
-// replayCovered handles a replay that failed in segment numbers[at]. If the cause is corruption, it replays again
-// from a later segment, provided that snapshots cover everything before that segment. Otherwise it returns failure.
+// replayCovered tries to open the log although segment numbers[at] is corrupt. It restarts the replay at a later
+// segment, which is safe if snapshots cover all skipped entries. If they don't, or if the original error was not
+// corruption, it returns that error.
 func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (streamEnd, error) {
 	if s.covered == nil || !errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable) {
 		return streamEnd{}, failure
@@ -107,7 +110,8 @@ func (s *Shared) undoReplay() {
 	clear(s.byNumber)
 }
 
-// allCovered reports whether snapshots cover all entries before the first segment.
+// allCovered reports whether every group has a snapshot that reaches the start of its replayed log, so that the skipped
+// segments are not needed.
 func (s *Shared) allCovered() bool {
 	return !slices.ContainsFunc(s.groups, func(g *sharedGroup) bool {
 		return s.covered(g.id) < g.base.Index

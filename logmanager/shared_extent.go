@@ -5,23 +5,25 @@ import (
 	"sort"
 )
 
-// extent locates a group's entries from index first up to the first index of the next extent. These entries are all
-// in one segment, and truncated entries may follow them.
+// extent is an element of a group's in-memory log index. It gives the disk position of consecutive entries in one
+// segment. They end where the next extent begins; on disk, truncated entries may follow them.
 //
-// In a dense index, an extent is a contiguous sequence of frames in one batch, so a reader skips the data of other
-// groups. In a sparse index, it begins at a batch header, and the reader scans from header to header. See
-// dialect.spanBytes.
+// If the index is dense, the extent points directly at adjacent entries in one batch. If it is sparse (see
+// dialect.spanBytes), the extent points at a batch header, and the reader scans forward from there, skipping the
+// batches of other groups.
 //
-// With many groups there is nearly one extent per entry, so an extent stores only the low bits of its numbers. They
-// are enough for a log of 256 TiB.
+// With many groups there is nearly one extent per entry. To save memory, the fields store only the low bits of their
+// values, which is enough for a log of 256 TiB.
 type extent struct {
-	first  low48  // the index of the extent's first entry
-	at     low48  // the extent's offset in the whole stream; see segment.start
-	before uint32 // the value of groupLog.added before this extent was added
+	first low48 // the index of the extent's first entry
+	at    low48 // the extent's offset in the whole stream; see segment.start
+	// before is the running total of the group's entry bytes (groupLog.added) at the start of this extent. The
+	// difference to the next extent's total is this extent's size.
+	before uint32
 }
 
-// offset returns where the extent begins in seg. If the extent is in another segment, the result is at least
-// seg.size.
+// offset returns the position in seg's file at which the entries of x begin. If they are in another segment, the result
+// is at least seg.size.
 func (x *extent) offset(seg *segment) int64 { return int64(distance(seg.start, x.at.value())) }
 
 func (x *extent) isIn(seg *segment) bool { return x.offset(seg) < seg.size }

@@ -52,7 +52,7 @@ func appendLost(b []byte, number uint32, id raft.GroupID) []byte {
 	return endRecord(append(b, id...), at)
 }
 
-// decodeGroup decodes the body of a group record or a lost record.
+// decodeGroup decodes the body of a recordGroup or a recordLost. Both consist of a group's number and id.
 func decodeGroup(body []byte) (number uint32, id raft.GroupID, ok bool) {
 	if len(body) < 4 {
 		return 0, "", false

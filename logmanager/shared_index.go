@@ -17,9 +17,11 @@ type groupLog struct {
 
 	extents     []extent
 	extentBytes int64 // the total size of the frames in extents
-	// added counts frame bytes like extentBytes, but it wraps around, and compactions don't reduce it.
+	// added is the running total of the encoded sizes of the appended entries, modulo 2^32. Compaction does not reduce
+	// it. Only differences between its values are used.
 	added uint32
-	// lastExtentEnd is a stream offset. A new entry that is stored at or before it joins the last extent.
+	// lastExtentEnd decides whether a new entry needs its own element in extents. An entry that is stored at or before
+	// this offset is covered by the last element. Offsets count across segments; see segment.start.
 	lastExtentEnd uint64
 }
 
@@ -45,7 +47,7 @@ func (l *groupLog) extentOf(i raft.Index) int {
 	return sort.Search(len(l.extents), func(n int) bool { return l.firstOf(n) > i }) - 1
 }
 
-// idAt returns the id of an existing entry, or of the base.
+// idAt returns the term and index of entry i. The entry must be in the log, or be the last one that was compacted.
 func (l *groupLog) idAt(i raft.Index) raft.LogID {
 	if i == l.base.Index {
 		return l.base
@@ -80,11 +82,13 @@ func (l *groupLog) sizes() []SizeMark {
 
 // place is where an entry's frame is stored.
 type place struct {
-	segment      *segment
-	batch, frame int64 // offsets in the segment
+	segment *segment
+	// batch and frame are the file offsets of the enclosing batch and of the encoded entry.
+	batch, frame int64
 }
 
-// extend adds e, which is stored at p, to the end of the index. See dialect.spanBytes for spanBytes.
+// extend adds entry e, which is stored at position p, to the group's in-memory index. If spanBytes is not 0, the index
+// records only one position for about that many bytes.
 func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	size, start := e.FrameBytes(), p.segment.start
 	at := start + uint64(p.frame)
@@ -117,8 +121,8 @@ func (l *groupLog) reset(id raft.LogID) {
 	l.extentBytes, l.lastExtentEnd = 0, 0
 }
 
-// cut removes the entries after last. During replay, last may be before the base, if the segments with those entries
-// have been removed.
+// cut removes the entries after last. During replay, last may lie before the start of the log, if the segments with the
+// earlier entries have been deleted.
 func (l *groupLog) cut(last raft.LogID) {
 	if last.Index <= l.base.Index {
 		l.reset(last)
@@ -134,7 +138,7 @@ func (l *groupLog) cut(last raft.LogID) {
 	l.last = last
 }
 
-// compact removes the entries up to index to, which must exist and becomes the new base.
+// compact removes the entries up to and including the given index, which must be in the log.
 func (l *groupLog) compact(to raft.Index) {
 	if to == l.last.Index {
 		l.reset(l.last)

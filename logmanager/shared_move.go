@@ -7,21 +7,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// move is a copy of a group's entries at the end of the stream, which is being written or replayed. Only one move is
-// in progress at a time. It may take many steps and span segments, while the group keeps appending. The copy has no
-// effect until its closing record is written, so a move can be abandoned at any point, even by a crash.
+// move is an unfinished copy of one group's entries. [Shared.Reclaim] copies entries to the end of the log so that old
+// segments can be freed, one group at a time. The copy may take many steps and span segments, while the group keeps
+// appending. It has no effect until its final record is written, so it can be abandoned at any point, even by a crash.
 type move struct {
-	group *sharedGroup // nil if no move is in progress
+	// group is the group whose entries Reclaim is copying, or nil if no copy is in progress.
+	group *sharedGroup
 	copy  groupLog
 }
 
 // These limits bound one step of [Shared.Reclaim], which delays the writes of all groups.
 const (
-	stepBytes   = 1 << 20
-	stepExtents = 256 // each extent may need its own disk read
+	stepBytes = 1 << 20
+	// stepExtents limits how many separate file ranges one call of Reclaim copies, because each may need its own disk
+	// read.
+	stepExtents = 256
 )
 
-// budget is how many more bytes and extents a step may read.
+// budget limits the disk reads of one operation. It counts the bytes and the separate file ranges (extents) that may
+// still be read.
 type budget struct{ bytes, extents int }
 
 func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
@@ -80,7 +84,8 @@ func (m *move) begin(g *sharedGroup, after raft.LogID) {
 	m.copy.reset(after)
 }
 
-// readForMove returns the entries for the next batch of the move in progress.
+// readForMove reads the next entries of the group that Reclaim is copying to the end of the log. It deducts them from
+// the budget left.
 func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
 	g, next := s.move.group, s.move.copy.last.Index+1
 	n := g.extentOf(next)
@@ -122,7 +127,8 @@ func (s *Shared) addCopy(entries []raft.Entry) error {
 	return nil
 }
 
-// finishMove replaces the group's entries with the copy.
+// finishMove is called when all of a group's entries have been copied to the end of the log. It points the group's
+// index at the copies, so that the old segments can be freed.
 func (s *Shared) finishMove() {
 	g, l := s.move.group, s.move.copy
 	l.number, l.hard, l.damage = g.number, g.hard, g.damage

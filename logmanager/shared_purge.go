@@ -2,16 +2,22 @@ package logmanager
 
 import "slices"
 
-// A removed group's data remains in the segments up to the one with its tombstone, and in reused files of retired
-// segments. A purge starts a new segment in a clean file, and then frees all segments up to the tombstone's, in the
-// same way as [Shared.Reclaim] frees any segment. The purge stores no state of its own, because after a restart, replay
-// finds the removal record again unless its segment has been freed.
+// This file erases the data of removed groups from the disk.
+//
+// Such data may remain in any segment up to the one that records the removal, and in recycled segment files. So a purge
+// first starts a new segment in a clean file. It then lets [Shared.Reclaim] free all segments up to the one with the
+// removal record. The purge's progress is not stored: if it is unfinished at a restart, replay finds the removal record
+// again.
 
 // purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
-	removedIn uint64 // the segment with the latest removal since the last call of Purge
-	requested uint64 // the segments up to this one will be freed once a new segment has been started
-	upTo      uint64 // the segments up to this one are being freed
+	// removedIn is the newest segment that records the removal of a group. Purge resets it to 0.
+	removedIn uint64
+	// requested is the newest segment that Purge has asked to delete. It is set only until the purge begins, which
+	// requires starting a new segment.
+	requested uint64
+	// upTo is the newest segment that the running purge must delete.
+	upTo uint64
 }
 
 // Purge makes later calls of [Shared.Reclaim] and [Shared.Prepare] delete every file that may contain entries of a
@@ -31,8 +37,8 @@ func (s *Shared) Purge() bool {
 	return true
 }
 
-// beginPurge ensures that neither the spare nor the current segment contains old data, and schedules the older
-// segments to be freed.
+// beginPurge begins to erase the data of removed groups. It ensures that the current and the next segment file contain
+// none of that data, and schedules the older segments for deletion.
 func (s *Shared) beginPurge() error {
 	if err := s.spares.stopReusing(s.purge.requested); err != nil {
 		return err
@@ -49,11 +55,12 @@ func (s *Shared) beginPurge() error {
 	return nil
 }
 
-// purging reports whether a purge requires the oldest segment to be freed, however little space that gains.
+// purging reports whether the oldest segment must be deleted to erase a removed group's data, even if that frees little
+// space.
 func (s *Shared) purging() bool { return s.segments[0].number <= s.purge.upTo }
 
-// stopReusing prevents the reuse of the files of segments up to number upTo, and removes the spare if it is a reused
-// file.
+// stopReusing keeps the files of the segments up to number upTo from being recycled, because they may contain a removed
+// group's data. If the preallocated next segment is a recycled file, stopReusing deletes it.
 func (p *spares) stopReusing(upTo uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

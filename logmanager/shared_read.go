@@ -35,7 +35,8 @@ func (s *Shared) Read(
 		if !errors.Is(err, raft.ErrCompacted) {
 			return dst, err
 		}
-		// A segment was retired during the read. Retry with a new view, since the entries may have been moved.
+		// A segment was removed during the read. Retry with the current index, because the entries may have been copied
+		// to a newer segment.
 	}
 }
 
@@ -45,7 +46,8 @@ const prefetchExtents = 4096
 // prefetch starts to read ahead those entries from lo to hi that were written with direct I/O. They may be scattered,
 // and the disk is much faster if it gets all requests at once.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	// The previous prefetch ended in segment last, at the offset covered.
+	// last and covered are the segment and the end offset of the previous prefetch request. They prevent requesting a
+	// range twice.
 	var last *segment
 	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
@@ -91,13 +93,15 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	return nil
 }
 
-// span collects entries from extent n of a sparse index.
+// span reads the entries that element n of l's index covers. It is for a sparse index, which gives only a starting
+// offset, so it scans the batches from there.
 func (r *reader) span(l *groupLog, n int) error {
 	r.minRead = windowBytes
 	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
 }
 
-// extents collects entries from a dense index, starting at extent n and stopping at the end of the segment.
+// extents reads the group's entries in the current segment, starting with element n of l's index. It is for a dense
+// index, which gives the exact byte ranges of the entries.
 func (r *reader) extents(l *groupLog, n int) error {
 	var covered int64
 	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {

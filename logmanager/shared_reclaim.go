@@ -22,7 +22,8 @@ import (
 // After an error, the store has failed. A lack of space is not an error: the step is postponed.
 func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	s.updatePlan()
-	if s.done != (step{}) { // a Write is waiting to be retried after ErrAgain
+	// A Write has failed halfway with ErrAgain. Don't write anything else until it has been retried.
+	if s.done != (step{}) {
 		return s.plan.snapshot, false, s.failed
 	}
 	step := s.moveSome
@@ -38,30 +39,33 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	return s.plan.snapshot, len(s.plan.moves) > 0, nil
 }
 
-// plan lists the moves and snapshots that are needed to free the oldest segment. Computing it visits all groups, so it
-// is cached. The plan is recomputed when a segment is started or retired, when a group loses entries, and when the free
-// space halves or doubles.
+// plan lists the groups whose entries must be copied, and those that should take a snapshot, to free the oldest
+// segment. Computing it visits all groups, so it is cached. It is recomputed when a segment is started or removed, when
+// entries are removed from a group, and when the free space halves or doubles.
 type plan struct {
-	valid    bool
-	room     int64 // the space available for moves when the plan was made
+	valid bool
+	// room is the disk space that was available for copying entries when the plan was computed.
+	room     int64
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the number of the last segment that received a write other than a move. Only older segments are freed,
-	// so that moves don't keep copying their own copies. atHorizon is true if the plan omits moves for that reason.
+	// horizon is the number of the newest segment that has received an ordinary write, as opposed to copies made by
+	// Reclaim. Reclaim copies entries only out of older segments, or it would copy its own copies forever. atHorizon is
+	// true if no older segment is left.
 	horizon   uint64
 	atHorizon bool
 }
 
 const (
-	// moveOverhead is the most that a move writes in addition to the entries.
+	// moveOverhead is the maximum number of bytes of metadata that Reclaim writes when it copies a group's entries.
 	moveOverhead = 300
 	// crowdedSegments is how many segments the live entries may fill before groups are asked to snapshot early. With
 	// thousands of groups, the per-group thresholds alone would allow a log that takes an hour to open.
 	crowdedSegments = 64
 )
 
-// smallBytes returns the log size up to which moving a group is assumed to be cheaper than taking a snapshot.
+// smallBytes returns the size up to which a group's log counts as small. To free a segment, Reclaim copies the entries
+// of small logs, which is assumed to be cheaper than asking for a snapshot.
 func (s *Shared) smallBytes() int64 { return s.spares.maker.maxSize / 16 }
 
 // fullSegmentBytes returns the size of a segment once segments have reached their full size.
@@ -104,7 +108,8 @@ func (s *Shared) makePlan() {
 			cost += g.bytes() + moveOverhead
 		}
 	}
-	if p.atHorizon || cost > p.room { // doing only some of the moves would free nothing
+	// Copy the entries of all planned groups or of none, because a partly emptied segment can't be freed.
+	if p.atHorizon || cost > p.room {
 		p.moves = nil
 	}
 	slices.SortFunc(asked, func(a, b *sharedGroup) int {
@@ -115,8 +120,8 @@ func (s *Shared) makePlan() {
 	}
 }
 
-// survey returns how many bytes it would take to move all groups, and the groups that have entries in the oldest
-// segment.
+// survey returns the size of the live entries of all groups, including the overhead of copying them. It also returns
+// the groups that have entries in the oldest segment.
 func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 	for _, g := range s.groups {
 		if len(g.extents) == 0 {
@@ -133,7 +138,9 @@ func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 // oldestSegmentOf returns the position of the oldest segment that a group needs.
 func (s *Shared) oldestSegmentOf(g *sharedGroup) int {
 	switch {
-	case g.damagedIn > 0: // keep the corrupt segment, or the group would look intact after a restart
+	// Keep the segment with the group's corrupt batch. It is the only evidence of the loss, so without it the group
+	// would look intact after a restart.
+	case g.damagedIn > 0:
 		return int(g.damagedIn - s.segments[0].number)
 	case len(g.extents) > 0:
 		return g.extents[0].in(s.segments)

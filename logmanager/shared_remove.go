@@ -100,11 +100,12 @@ func (t *tombstones) drop(id raft.GroupID) {
 	}
 	delete(t.notes, id)
 	t.bytes -= removeBytes(id, note)
-	copy(t.order[1:], t.order[:slices.Index(t.order, id)]) // copies nothing if id has the oldest tombstone
+	// Remove id from t.order by shifting the older elements up. That costs nothing if id is the oldest.
+	copy(t.order[1:], t.order[:slices.Index(t.order, id)])
 	t.order, t.dirty = t.order[1:], append(t.dirty, id)
 }
 
-// publish brings the readers' copy of the notes up to date.
+// publish applies the pending tombstone changes to notes, the map of removed groups that readers use.
 func (t *tombstones) publish(notes map[raft.GroupID]string) {
 	for _, id := range t.dirty {
 		if note, ok := t.notes[id]; ok {

@@ -17,21 +17,26 @@ func (s *Shared) replayAll(numbers []uint64) (streamEnd, error) {
 	if err != nil {
 		return last, err
 	}
-	s.move = move{} // abandon a move that has no closing record
+	// If the log ends while Reclaim was copying a group's entries, discard the incomplete copy.
+	s.move = move{}
 	return last, s.settleDamage()
 }
 
 // sharedBatch is a batch that is being replayed.
 type sharedBatch struct {
 	*Shared
-	number  uint32
-	g       *sharedGroup // nil if the group is not declared yet, or if the batch belongs to no group
-	at      int64        // the offset of the current record
-	opens   bool         // the batch is the first of its segment
-	listed  int          // the number of groups listed so far, if opens is true
-	extends bool         // an earlier record of the batch was an entry
-	copying bool         // the following entries belong to Shared.move
-	seen    Record       // the current record, for Scan, which skips it if Kind is empty
+	number uint32
+	g      *sharedGroup // nil if the group is not declared yet, or if the batch belongs to no group
+	at     int64        // the offset of the current record
+	opens  bool         // the batch is the first of its segment
+	// listed counts the groups seen so far in a segment's first batch, which must list every group.
+	listed int
+	// extends is true once a log entry has been replayed from this batch.
+	extends bool
+	// copying is true if the following entries in the batch are copies made by Reclaim, rather than new entries.
+	copying bool
+	// seen describes the current record for the callback of Scan. If its Kind stays empty, the record is not reported.
+	seen Record
 }
 
 var errBadRecord = errors.New("the record is malformed, or is inconsistent with the records before it")
@@ -154,15 +159,18 @@ func (b *sharedBatch) applyStoreRecord(kind byte, body []byte) bool {
 	return false
 }
 
-// listedGroup returns the group that a record in a segment's opening batch names, or nil if the record is
-// inconsistent with the log. Only the stream's first segment may introduce groups in this way.
+// listedGroup looks up a group that is listed in the checkpoint at the start of a segment. In the oldest segment, it
+// creates the group. In later segments, the group must already be known. It returns nil if the listing is inconsistent
+// with the log.
 func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	b.listed++
 	b.seen.Group = id
 	if len(b.segments) == 1 {
 		g := b.addIfNew(number, id)
 		if g != nil {
-			g.skipping = true // the group's earlier records were in removed segments
+			// The group's earlier records were in segments that have been deleted, so take its state from this
+			// segment's checkpoint.
+			g.skipping = true
 		}
 		return g
 	}
@@ -173,8 +181,9 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	return g
 }
 
-// takeCompaction handles the base that a segment's opening batch records for g. It reports whether the base is
-// consistent with g's log.
+// takeCompaction handles base, the last compacted entry of g according to the checkpoint at the start of a segment.
+// Depending on the format, it compacts g's log or only checks base. It returns false if base is inconsistent with the
+// log.
 func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	switch {
 	case b.dialect.compactsAtOpening:
@@ -185,8 +194,9 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	return g.idAt(base.Index) == base
 }
 
-// resume reports whether the recorded state, said, matches g's replayed state. If replay has skipped records of g,
-// resume first sets g to the recorded state, with an empty log.
+// resume reports whether g's replayed state matches a state record from the disk. If replay has missed records of g,
+// there is nothing to compare. resume then adopts the record's state, with a log that is empty after the record's last
+// entry.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard
@@ -195,8 +205,8 @@ func (g *sharedGroup) resume(said *state) bool {
 	return g.hard == said.hard && g.last == said.last && g.last.Term <= g.hard.Term
 }
 
-// rebase applies a recorded compaction, and reports whether it is consistent with g's log. It clears g's damage if
-// the lost entries are all compacted.
+// rebase compacts g's log up to base during replay, and returns false if base contradicts the log. If all entries that
+// g has lost to corruption are now compacted, g counts as intact again.
 func (g *sharedGroup) rebase(base raft.LogID) bool {
 	if base.Index < g.base.Index {
 		return true
@@ -215,8 +225,8 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	case b.copying:
 		return kind == recordState && b.closeMove(body)
 	case kind == recordMove || kind == recordMoveMore:
-		// A recordMoveMore may be the first record of its move that replay sees. That happens if the entries copied
-		// earlier have been compacted since, and their segment has been removed.
+		// Also begin a new copy of the group's log at a continuation record (recordMoveMore) whose start replay has not
+		// seen. That happens if the first part of the copy has since been compacted, and its segment deleted.
 		if b.copying = true; kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
@@ -228,7 +238,9 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	case b.extends && b.dialect.cutsByIndex: // no truncation or reset follows entries in a batch; see reserveRemoval
+	// In this format, the writer starts a new batch for each truncation or reset. So one that follows entries in the
+	// same batch is invalid.
+	case b.extends && b.dialect.cutsByIndex:
 		return false
 	case kind == recordReset:
 		return isID && b.reset(id)

@@ -95,7 +95,9 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			return err
 		}
 		s.buf = s.dialect.appendCut(s.buf, last)
-		if !s.dialect.cutsByIndex { // a truncation by index frees no segment; see barrier
+		// A truncation can make old segments removable, unless its record stores only an index. Replay needs the old
+		// segments to interpret such a record.
+		if !s.dialect.cutsByIndex {
 			s.noteShrinking(g)
 		}
 		g.cut(last)
@@ -103,10 +105,13 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 	return nil
 }
 
-// reserveRemoval is like reserveRecord, for a truncation or a reset that leaves last as g's last index.
+// reserveRemoval makes room in the write buffer for a truncation or reset record of n bytes. last is the index at which
+// g's log will end afterwards.
 func (s *Shared) reserveRemoval(g *sharedGroup, n int, last raft.Index) error {
 	if s.dialect.cutsByIndex {
-		s.endBatch() // start a new batch, so that a reader that scans from a batch header finds no removed entries
+		// Start a new batch. Readers scan a batch from its beginning, so the removed entries must not share a batch
+		// with their replacements.
+		s.endBatch()
 	}
 	if err := s.reserveRecord(g, n); err != nil {
 		return err
@@ -134,8 +139,8 @@ func (s *Shared) Compact(id raft.GroupID, to raft.Index) {
 	}
 }
 
-// compact compacts g in memory only, so it works on a full disk. The next segment's opening batch records the new
-// base.
+// compact compacts g's log in memory only, so it works on a full disk. The compaction is stored later, in the
+// checkpoint at the start of the next segment.
 func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	if to > g.base.Index {
 		s.noteShrinking(g)
@@ -143,8 +148,8 @@ func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	}
 }
 
-// noteShrinking must be called before g loses entries. It cancels a move of g, because the copy may contain those
-// entries.
+// noteShrinking must be called before entries are removed from g's log. If Reclaim is copying that log, noteShrinking
+// cancels the copy, which may contain the removed entries.
 func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}
@@ -162,8 +167,8 @@ func (s *Shared) openingBytes() int64 {
 	return n
 }
 
-// addOpening adds the batch that begins a segment, with the state of every group and all tombstones. Older segments
-// are then needed only for their entries.
+// addOpening adds a new segment's first batch to the write buffer. The batch is a checkpoint with the state of every
+// group, and the tombstones of removed groups. After it, older segments are needed only for their log entries.
 func (s *Shared) addOpening() {
 	s.beginBatch(0)
 	for _, g := range s.groups {
@@ -181,13 +186,14 @@ func (s *Shared) addOpening() {
 	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
 }
 
-// change makes records durable that belong to no [Write]. The function add must append them to the buffer. After
-// [ErrAgain], the records stay in the buffer for the next flush.
+// change durably writes records that the store generates itself, such as the removal of a group. The callback add must
+// append them to the write buffer. After [ErrAgain], they stay in the buffer for the next flush.
 func (s *Shared) change(add func() error) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = errUnfinished // s.failed keeps this value if the code below panics
+	// Mark the store as failed until the write completes, so that it stays failed if the write panics.
+	s.failed = errUnfinished
 	err := s.flush()
 	if err == nil {
 		err = add()

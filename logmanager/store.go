@@ -47,8 +47,8 @@ type BoundedStore interface {
 	Compact(group raft.GroupID, to raft.Index)
 }
 
-// CheckedStore is a [Store] that can check whether a restart would find its files. Successful writes don't prove that
-// the files exist, because an open file remains usable after it is removed.
+// CheckedStore is a [Store] that can detect that its files were deleted or moved while it is running. Writes can't
+// detect that, because they still succeed on an open file that was deleted.
 type CheckedStore interface {
 	Store
 	// Check returns an error if the files were removed, moved or replaced. Only the goroutine that
@@ -56,8 +56,9 @@ type CheckedStore interface {
 	Check() error
 }
 
-// CompactAhead executes the compactions in queued, the writes that wait behind a write that ran out of space. The
-// compactions may free the missing space. They affect only durable entries, so it is safe to execute them out of order.
+// CompactAhead tries to free disk space for a write that has failed on a full disk. It executes only the compactions of
+// the writes that are queued behind the failed one. Executing them early is safe, because they affect only entries that
+// are already durable.
 func CompactAhead(s BoundedStore, queued []Write) {
 	for i := range queued {
 		if to := queued[i].Compact; to > 0 {
@@ -109,12 +110,14 @@ type SizeMark struct {
 	Total int64
 }
 
-// Empty reports whether nothing is stored for the group, except possibly its incarnation.
+// Empty reports whether the group has no stored term, vote or entries. It ignores HardState.Incarnation, the random ID
+// that even a new log has.
 func (s *Stored) Empty() bool {
 	return s.HardState.Term == 0 && s.HardState.Vote == "" && s.Last == raft.LogID{}
 }
 
-// Run is a run of entries with the same term, from First to the next run.
+// Run describes consecutive log entries that have the same term. They start at index First, and end before the next Run
+// starts.
 type Run struct {
 	First raft.Index
 	Term  raft.Term

@@ -26,11 +26,12 @@ type stream struct {
 	lock      vfs.Lock
 	dirHandle vfs.Dir // the open handle of dir
 	mark      markFile
-	markMu    sync.Mutex    // guards mark while the preparer runs
-	durable   atomic.Uint64 // the sequence number of the last batch that this process has made durable
-	preparer  preparer
-	spares    spares
-	retired   retired
+	// markMu guards the watermark file, which both the writer and a background goroutine update.
+	markMu   sync.Mutex
+	durable  atomic.Uint64 // the sequence number of the last batch that this process has made durable
+	preparer preparer
+	spares   spares
+	retired  retired
 
 	// The fields below belong to the goroutine that writes.
 
@@ -66,7 +67,8 @@ type content interface {
 	// called.
 	retireFront()
 
-	// replayAll reads the segments using stream.replayFrom, which calls replay and isolate.
+	// replayAll rebuilds the in-memory state from the segments with these numbers. It uses stream.replayFrom, which
+	// calls replay for each intact batch, and isolate for a corrupt one.
 	replayAll(numbers []uint64) (streamEnd, error)
 	replay(seg *segment, h *batch, payload []byte) error
 	// isolate handles a batch whose payload was corrupted after it had become durable. It reports whether the replay
@@ -128,7 +130,8 @@ func (s *stream) close() error {
 	}
 	var err error
 	if s.failed == nil {
-		// Zero a reused file's old bytes first, so that the close record proves that the zeros are durable.
+		// If the last segment is a recycled file, zero its old data before writing the shutdown record. Recovery takes
+		// that record as proof that the zeros are durable.
 		err = s.clearStale()
 	}
 	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {

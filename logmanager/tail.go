@@ -46,8 +46,8 @@ type Tail struct {
 	inflight []inflightWrite // writes in flight, oldest first
 }
 
-// inflightWrite records the index up to which a write in flight agrees with the current log. A truncation lowers that
-// index, because the write's later entries are no longer in the log.
+// inflightWrite is a write that the store has not completed yet. When it completes, the log is durable up to index
+// agreesUpTo. A truncation lowers that index, because the write's later entries are then no longer in the log.
 type inflightWrite struct {
 	seq        uint64
 	agreesUpTo raft.Index
@@ -93,8 +93,9 @@ func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error
 	return t, nil
 }
 
-// addConfiguration adds a stored configuration entry, after checking that the log contains it. If a store failed to
-// remove the configuration of a truncated entry, that configuration must never take effect again.
+// addConfiguration adds a configuration entry that was loaded from the store. It fails if the log does not contain the
+// entry. That guards against a faulty store that still returns a truncated configuration, which must never take effect
+// again.
 func (t *Tail) addConfiguration(e *raft.Entry) error {
 	if term, ok := t.TermAt(e.Index); !ok || e.Index == t.base.Index || term != e.Term {
 		return fmt.Errorf("configuration %v is not in the log", e.ID())
@@ -149,9 +150,9 @@ func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	return t.runs.termAt(i), true
 }
 
-// NewestWithin returns the last entry at or before i whose term is at most term. If another log has that term at index
-// i, it can't match this log anywhere after the returned entry. So the search for the last matching entry can skip
-// whole terms (§5.3, last paragraph).
+// NewestWithin returns the newest entry whose index is at most i, and whose term is at most the given term. If a peer's
+// log has that term at index i, the result is the newest entry up to i at which the two logs can match. This lets the
+// search for a match skip whole terms (§5.3, last paragraph).
 func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	i = min(i, t.last.Index)
 	if i <= t.base.Index {
@@ -242,7 +243,8 @@ func (t *Tail) lowerDurable(i raft.Index) {
 	}
 }
 
-// SetHardState sets the term and the vote, and adds them to the next write. The incarnation does not change.
+// SetHardState sets the term and the vote, and adds them to the next write. It ignores h.Incarnation; use
+// SetIncarnation to change that field.
 func (t *Tail) SetHardState(h raft.HardState) {
 	h.Incarnation = t.hard.Incarnation
 	invariant.Check(h.Term > t.hard.Term || (h.Term == t.hard.Term && t.hard.Vote == ""),
@@ -250,7 +252,8 @@ func (t *Tail) SetHardState(h raft.HardState) {
 	t.hard, t.hardChanged, t.pending = h, true, true
 }
 
-// SetIncarnation sets the incarnation in the hard state, and adds it to the next write.
+// SetIncarnation sets the ID of this member's log (see [raft.Incarnation]) in the hard state, and adds it to the next
+// write.
 func (t *Tail) SetIncarnation(n uint64) {
 	t.hard.Incarnation, t.hardChanged, t.pending = n, true, true
 }

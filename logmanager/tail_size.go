@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sizeIndex estimates the size of any part of the log, to within sizeStep, without reading the disk. It starts with
-// the marks loaded from the store, and adds one for each sizeStep bytes appended.
+// sizeIndex estimates the size in bytes of any range of log entries, without reading the disk. It samples the log's
+// cumulative size once every sizeStep bytes, which is also its precision. The initial samples come from the store.
 type sizeIndex struct {
 	total int64 // the cumulative size of all entries, except truncated ones
 	marks []SizeMark
@@ -35,7 +35,8 @@ func (s *sizeIndex) add(e *raft.Entry) {
 func (s *sizeIndex) truncate(i raft.Index) {
 	n := sort.Search(len(s.marks), func(n int) bool { return s.marks[n].Index >= i })
 	if n < len(s.marks) {
-		s.total = s.marks[n].Total - sizeStep // an estimate: sizes between marks are unknown
+		// Estimate the log's new size. The exact size is unknown, because it is sampled only once every sizeStep bytes.
+		s.total = s.marks[n].Total - sizeStep
 	}
 	s.marks = s.marks[:n]
 	if n > 0 {
@@ -49,8 +50,8 @@ func (s *sizeIndex) compact(i raft.Index) {
 	s.marks = append([]SizeMark(nil), s.marks[n:]...)
 }
 
-// Trailing returns the highest index n for which the entries from n+1 to i take roughly the given number of bytes, or
-// more. It returns 0 if all known entries together take less.
+// Trailing returns the index up to which the log can be compacted, so that roughly the given number of bytes, or more,
+// remain up to index i. It returns 0 if the log is not that large.
 func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })

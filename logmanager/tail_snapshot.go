@@ -16,7 +16,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	t.configurations = []raft.Configuration{snapshot.Configuration.Clone()}
 	t.durable = snapshot.Last.Index
 	for m := range t.inflight {
-		// The entries of writes in flight are no longer in the log, but the log is durable up to the snapshot.
+		// The reset discards this write's entries. So when the write completes, the log must count as durable only up
+		// to the snapshot.
 		t.inflight[m].agreesUpTo = snapshot.Last.Index
 	}
 	t.reset, t.truncate, t.compact = snapshot.Last, 0, 0
@@ -26,8 +27,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	}
 }
 
-// SetConfiguration adds a snapshot's configuration. It is needed if the configuration before the log's first entry was
-// unknown. Later configurations in the log stay in effect.
+// SetConfiguration sets the oldest known configuration to that of a snapshot. Use it if the configuration at the start
+// of the log was unknown. Newer configurations in the log stay in effect.
 func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	later := t.configurations
 	for len(later) > 0 && later[0].Index <= snapshot.Index {

@@ -27,15 +27,19 @@ const (
 	markMagic   = "JRAFTMRK"
 	markVersion = 1
 	markBytes   = 40
-	markStride  = 4096 // the offset of the second slot, which shares no sector with the first
+	// markStride is the distance between the two copies of the watermark in the file. It puts them in different disk
+	// sectors.
+	markStride = 4096
 )
 
-// markFile is the open file with the watermarks.
+// markFile is the open WATERMARK file, which records how far the log is known to be durable.
 type markFile struct {
 	name   string
 	file   vfs.File
 	newest watermark
-	next   int64 // the offset of the older slot, which is overwritten next
+	// next is the file offset for the next update. Updates alternate between two slots, and always overwrite the older
+	// one.
+	next int64
 }
 
 // openMark opens or creates the watermark file. It ignores a corrupt slot, which does not imply that the log is
@@ -72,8 +76,8 @@ func (w watermark) before(x watermark) bool {
 	return w.segment < x.segment || w.segment == x.segment && w.sequence < x.sequence
 }
 
-// raise writes and syncs w if it is newer than the stored watermark. If the write fails for lack of space (see
-// [stream.writeCached]), the older watermark remains, and is still valid.
+// raise writes and syncs w, if it is newer than the stored watermark. A full disk is not an error, because the older
+// watermark is still valid. See [stream.writeCached] for why an overwrite can run out of space.
 func (m *markFile) raise(w watermark) error {
 	if !m.newest.before(w) {
 		return nil
@@ -121,7 +125,8 @@ func decodeMark(b []byte) (w watermark, version uint32) {
 	return w, binary.LittleEndian.Uint32(b[8:])
 }
 
-// checkMark returns an error if the log ends before its watermark.
+// checkMark detects that the end of the log was lost. It returns an error if the log ends before the position that the
+// watermark file records as durable.
 func (s *stream) checkMark() error {
 	last, m := s.last(), s.mark.newest
 	if last.number < m.segment {
@@ -144,10 +149,11 @@ func (s *stream) raiseMark() error {
 // batchesPerBlock is an upper bound on the number of batches in a block of 4 KiB.
 const batchesPerBlock = 4096 / batchHead
 
-// raiseMarkIfIdle raises the watermark if the log has written little or nothing since the last call. Without the
-// watermark, only later appends prove that an append was complete. Small appends share a disk block, so corruption of
-// that block would destroy this proof, and look like an interrupted append. A busy log skips the extra sync, because
-// its last block has only recent appends.
+// raiseMarkIfIdle records the log's durable end in the watermark file, if little was written since the last call.
+//
+// Recovery can tell corruption from a torn write only if the watermark or a later append shows that the data was once
+// complete. In a quiet log, many old appends share the last disk block. If that block were corrupted, recovery would
+// discard them all as a torn write. A busy log skips the extra sync, because its last block has only recent appends.
 func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.durableAtProbe

@@ -35,7 +35,8 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	}
 	w.data, w.from = w.data[:want], at
 	err := w.segment.readAt(w.data, at)
-	if err != nil && want > n { // a bad sector may lie beyond the n requested bytes
+	// Retry without the read-ahead, because the bad sector may lie beyond the n requested bytes.
+	if err != nil && want > n {
 		w.data = w.data[:n]
 		err = w.segment.readAt(w.data, at)
 	}

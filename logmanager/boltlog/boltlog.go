@@ -282,7 +282,7 @@ func remove(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) error 
 	return b.Delete(key(i))
 }
 
-// idAt returns the term and index of an entry, or of the base.
+// idAt returns the term and index of entry i. The entry must be in the log, or be the last one that was compacted.
 func idAt(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) (raft.LogID, error) {
 	if i == r.base.Index {
 		return r.base, nil
@@ -308,8 +308,9 @@ func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	return nil
 }
 
-// compact sets the new base, if w has a compaction. It deletes only a bounded number of the entries up to the base,
-// so that no write takes long. Readers ignore the others until a later write deletes them.
+// compact advances the start of the log to after w.Compact, if that is set. To keep each write short, it deletes only a
+// limited number of the compacted entries from the bucket. Later writes delete the rest, and readers ignore them
+// meanwhile.
 func (s *Store) compact(b *bbolt.Bucket, w *logmanager.Write, r *record) (err error) {
 	if w.Compact > r.base.Index {
 		if w.Compact > r.last.Index {

@@ -10,11 +10,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Version 1 stores entries in the same buckets as version 2. Instead of records, it has the following two buckets,
-// keyed by group. Each value begins with a checksum of its remaining bytes.
+// These two buckets exist only in format version 1; version 2 merges them into one record per group. Both are keyed by
+// group id, and each value begins with a checksum of its remaining bytes. Log entries are stored identically in both
+// versions.
 var (
-	hardBucket = []byte("hard") // term (8), vote
-	baseBucket = []byte("base") // term (8), index (8); only after a compaction or a reset
+	// hardBucket stores each group's hard state: the term (8 bytes), followed by the vote.
+	hardBucket = []byte("hard")
+	// baseBucket stores the term and index (8 bytes each) of the entry before each group's first entry. A group appears
+	// in it only after its log was compacted or reset.
+	baseBucket = []byte("base")
 )
 
 // migrate turns a file of version 1 into one of version 2. It verifies the entries and leaves them

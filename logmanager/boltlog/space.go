@@ -17,14 +17,17 @@ import (
 // writes the store keeps a reserve of zeros after the last page, which other programs that fill the disk can't take.
 // The file never shrinks, but its free pages count as available space.
 const (
-	// reserveStep is the minimum disk space that the store reserves, and the step by which the reserve grows.
+	// reserveStep is the minimum disk space that the store preallocates at the end of its file, and the unit in which
+	// it preallocates more.
 	reserveStep = 256 << 10
-	// copiedEntries is how many old entries a transaction may have to copy. bbolt never splits a leaf of up to four
-	// entries, and a write changes both the first and the last leaf.
+	// copiedEntries is how many existing log entries bbolt may have to copy in one transaction. A write modifies the
+	// first and the last leaf of the B-tree, and each leaf may contain four entries, however large they are.
 	copiedEntries = 8
-	// maxCopiedBytes bounds the part of the reserve that is set aside for copiedEntries.
+	// maxCopiedBytes limits the disk space that is preallocated for the log entries that bbolt copies during a
+	// transaction.
 	maxCopiedBytes = 64 << 20
-	// leftFree is the disk space that the reserve leaves for a snapshot, without which the log can't be compacted.
+	// leftFree is the disk space that the store leaves free when it preallocates. That space is needed for a snapshot,
+	// without which the log can't be compacted.
 	leftFree = 1 << 20
 	// lowRoom is the free space below which compacted entries are deleted all at once.
 	lowRoom = 16 << 20
@@ -53,8 +56,8 @@ func (s *Store) diskFree() int64 {
 	return free
 }
 
-// wantedReserve returns the target size of the reserve. It includes two copies of bbolt's freelist, which takes 8
-// bytes for each page of 4 KiB.
+// wantedReserve returns how much disk space should be preallocated at the end of the file. That includes room for two
+// copies of bbolt's freelist, which takes 8 bytes for each page of 4 KiB.
 func (s *Store) wantedReserve() int64 {
 	return reserveStep + min(copiedEntries*s.largest.Load(), maxCopiedBytes) + s.used/256
 }
@@ -66,7 +69,8 @@ func (s *Store) noteFrame(bytes int) {
 	}
 }
 
-// refill restores the reserve after a transaction, as far as the disk allows.
+// refill preallocates disk space at the end of the file, to replace the space that the last transaction has used. It
+// stops without an error if the disk is nearly full.
 func (s *Store) refill() error {
 	err := s.view("size", func(tx *bbolt.Tx) error {
 		s.used = tx.Size()
@@ -106,8 +110,9 @@ func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 	}
 }
 
-// compactWithin executes the compactions of a batch that failed for lack of space. It stops at the first reset or
-// truncation. From there on, the batch and the file may have different entries at the same index.
+// compactWithin tries to free space after a batch has failed on a full disk, by executing only the batch's compactions.
+// It stops at the first reset or truncation, because later compactions may refer to entries that are not in the file
+// yet.
 func (s *Store) compactWithin(batch []logmanager.Write) {
 	for _, w := range batch {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {
