@@ -67,7 +67,8 @@ func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	}
 	f, err := direct.OpenDirect(name)
 	if err != nil {
-		return errors.ErrUnsupported // for instance for lack of a file descriptor
+		// Whatever the cause, such as a lack of file descriptors, let the caller fall back to ordinary writes.
+		return errors.ErrUnsupported
 	}
 	defer func() { _ = f.Close() }() // direct writes are already durable
 	if block := f.BlockBytes(); offset%block != 0 || size%block != 0 {
@@ -85,7 +86,8 @@ func Zero(f File, from, to int64) error {
 		if err := r.zeroRange(aligned, to-aligned); err == nil {
 			to = aligned
 		} else if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, ErrNoSpace) {
-			// ErrNoSpace is not returned: WriteZeros below can still succeed, because overwriting needs no new space.
+			// Return only unexpected errors. On a full disk, fall back to WriteZeros, because overwriting needs no new
+			// space.
 			return err
 		}
 	}

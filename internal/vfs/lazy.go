@@ -16,8 +16,9 @@ type lazy struct {
 	FS
 	dir string
 
-	mu      sync.Mutex
-	durable bool // dir exists, and its name is durable
+	mu sync.Mutex
+	// durable is true once dir has been created, and its parent directories have been synced.
+	durable bool
 }
 
 func (l *lazy) MkdirAll(dir string) error {

@@ -30,8 +30,10 @@ type Mem struct {
 	open     map[any]*memNode // open files and directories, by their handles
 	maxOpen  int              // the limit on open files and locks, or negative for no limit
 	capacity int64            // the size of the disk in bytes, or negative for no limit
-	windows  bool             // see UseWindowsRules
-	block    int64            // see UseDirectWrites
+	// windows is true if open files can't be renamed or removed, as on Windows. See UseWindowsRules.
+	windows bool
+	// block is the block size for simulated direct I/O, or 0 if direct I/O is disabled. See UseDirectWrites.
+	block int64
 }
 
 // NewMem returns an empty file system. It uses rng to choose which changes survive a crash.

@@ -145,12 +145,13 @@ func (f watchFile) WriteBack(offset, size int64) error {
 	return f.File.WriteBack(offset, size)
 }
 
-// PowerLosses calls f with each state that a power loss at this moment can leave, one for each subset of the unsynced
-// sectors, sizes and names. The string kept has a digit for each unsynced change, which is 1 if the change survives.
-// m itself is not modified.
+// PowerLosses calls f with every state in which a power loss could leave the file system now. There is one state for
+// each subset of the unsynced changes to sectors, sizes and names. f also gets a string with one digit per change,
+// which is 1 if the change has survived. m itself is not modified.
 //
-// If the number of unsynced changes exceeds the parameter full, PowerLosses tries only a deterministic sample of the
-// subsets, and returns false. It skips the states whose hashes are in seen, and adds the others.
+// The parameter full limits the exhaustive search. With more unsynced changes than that, PowerLosses tries only a
+// deterministic sample, and returns false. The map seen collects the hashes of the visited states, so that none is
+// visited twice.
 func (m *Mem) PowerLosses(
 	full int, seen map[uint64]bool, f func(after *Mem, kept string),
 ) (complete bool) {
@@ -178,7 +179,9 @@ func (m *Mem) PowerLosses(
 		}
 		return true
 	}
-	for k := range n + 1 { // keep each prefix, each suffix, each single change, and all but each single change
+	// There are too many subsets to try them all. For each k, keep the changes before k, those from k on, only change
+	// k, and all except change k.
+	for k := range n + 1 {
 		try(func(i int) bool { return i < k })
 		try(func(i int) bool { return i >= k })
 		try(func(i int) bool { return i == k })

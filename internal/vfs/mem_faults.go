@@ -34,7 +34,7 @@ func (o Op) String() string {
 // Keep says which of the data that was not synced survives a loss of power.
 type Keep uint8
 
-// These are the values of Keep.
+// These constants select how much unsynced data survives a simulated power loss.
 const (
 	KeepNone Keep = iota // no unsynced data survives
 	KeepSome             // random sectors of each file survive, and a prefix of the changes to each directory

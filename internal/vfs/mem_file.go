@@ -92,7 +92,7 @@ func (c *memContent) write(p []byte, off int64) {
 		n := min(len(p), SectorBytes-from)
 		old := c.now.sector(i)
 		if old == nil && string(p[:n]) == string(zeroSector[:n]) && c.durable.sector(i) == nil {
-			// Writing zeros over zeros needs no new sector. The size has already been extended.
+			// Zeros are being written to a sector that is already zero, so there is nothing to store.
 		} else {
 			if len(slab) == 0 {
 				slab = make([]sector, min(count, 64))

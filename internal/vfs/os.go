@@ -111,7 +111,9 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 		}
 		return nil, pathError("lock", name, wrapShortage(err))
 	}
-	if isLink(name) { // on Windows, lockFile opens a symbolic link instead of failing
+	// Reject a lock file that is a symbolic link. On Unix lockFile has already failed for a link, but on Windows it has
+	// not.
+	if isLink(name) {
 		return nil, errors.Join(pathError("lock", name, errLink), f.Close())
 	}
 	text := []byte(fmt.Sprintf("pid %d %s", os.Getpid(), holder))

@@ -9,7 +9,8 @@ func syncData(f *os.File) error { return call(f, "fdatasync", syscall.Fdatasync)
 
 // writeBack fails with errors.ErrUnsupported where the system call is missing.
 func writeBack(f *os.File, offset, size int64) error {
-	const start, wait = 2, 1 | 2 | 4 // SYNC_FILE_RANGE_WRITE; the same with WAIT_BEFORE and WAIT_AFTER
+	// These are flags of sync_file_range(2). start is SYNC_FILE_RANGE_WRITE, and wait adds WAIT_BEFORE and WAIT_AFTER.
+	const start, wait = 2, 1 | 2 | 4
 	err := syncRange(f, offset, size, start)
 	if before := min(offset, size); before > 0 && err == nil {
 		err = syncRange(f, offset-before, before, wait)

@@ -73,7 +73,9 @@ func WhyCopied(f *os.File) string {
 	switch shared, err := sharesBlocks(f); {
 	case shared:
 		return "the file shares its blocks with a copy, or with a snapshot of the file system"
-	case err != nil && kind == overlay: // ext4, XFS and btrfs support FS_IOC_FIEMAP, so this is none of them
+	// The FIEMAP ioctl has failed, so the file system under the overlay is not ext4, XFS or btrfs. It may be
+	// copy-on-write.
+	case err != nil && kind == overlay:
 		return "the file system below this overlay may copy on write"
 	}
 	return ""
