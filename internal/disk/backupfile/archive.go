@@ -26,8 +26,8 @@ const (
 	// concurrency is how many groups are backed up or restored at once. Concurrency helps because a small group mostly
 	// waits for syncs and round trips.
 	concurrency = 8
-	// smallBytes is the size of the largest backup that is buffered in memory, so that the next backup can be read
-	// concurrently.
+	// smallBytes is the size up to which a backup is buffered in memory when an archive is read. A buffered backup can
+	// be processed while the next one is being read.
 	smallBytes = 1 << 20
 )
 
@@ -148,6 +148,7 @@ func (a *archiveWriter) writeGroup(i int, r io.Reader) error {
 	if err := snapshot.VerifyExport(io.TeeReader(b, a.tar)); err != nil {
 		return err
 	}
-	_, err = io.Copy(a.tar, b) // no data is left, but this returns the source's error
+	// The whole backup has been copied. Read on to EOF anyway, to get any error that its producer reports at the end.
+	_, err = io.Copy(a.tar, b)
 	return err
 }

@@ -32,9 +32,9 @@ type Backup struct {
 	content *bufio.Reader
 }
 
-// Acts reports whether a group that is restored from this backup would fire its alarms and deliver its events. That is
-// the case if package typed wrote the backup, and the flag format.TypedHeld is not set. Call Acts before reading the
-// backup.
+// Acts reports whether a group restored from this backup would cause side effects on its own, by firing the alarms and
+// delivering the events of package typed. It returns false if another kind of state machine wrote the backup, or if the
+// flag format.TypedHeld suspends these effects. Call Acts before reading the backup.
 func (b *Backup) Acts() bool {
 	head, _ := b.content.Peek(format.TypedHeadBytes) // a later Read reports a truncated backup
 	flags, isTyped := format.TypedFlags(head)

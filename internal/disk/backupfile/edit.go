@@ -23,7 +23,8 @@ type File interface {
 // Gap says how to handle the failure of one group's backup.
 type Gap int
 
-// With Fatal, the whole archive fails. With the other values, the archive continues without the group.
+// These are the ways to handle a failed backup of one group. Fatal aborts the whole archive. Gone and Missing leave the
+// group out, and continue.
 const (
 	Fatal   Gap = iota
 	Gone        // the group was deleted
@@ -41,10 +42,13 @@ func WriteArchiveFile(
 
 // editor takes groups out of an archive that is being written.
 type editor struct {
-	file    File
-	judge   func(raft.GroupID, error) Gap
-	leftOut []raft.GroupID // sorted
-	missing []raft.GroupID // the subset of leftOut to list as missing
+	file  File
+	judge func(raft.GroupID, error) Gap
+	// leftOut lists, in sorted order, the groups that were omitted from the archive because their backups failed.
+	leftOut []raft.GroupID
+	// missing lists the omitted groups that the archive's table of contents must report as missing. It excludes deleted
+	// groups.
+	missing []raft.GroupID
 }
 
 func (e *editor) writeOrUndo(
@@ -78,8 +82,8 @@ func (e *editor) writeOrUndo(
 // file name and time need no extended header.
 const tarHeaderBytes = 512
 
-// roomForMissing is padding after the table of contents, so that the table can be corrected in place. The padding is
-// longer than the JSON syntax that the field Missing adds.
+// roomForMissing is padding after the archive's JSON table of contents. It leaves enough space to rewrite the table in
+// place when groups move from Contents.Groups to Contents.Missing.
 const roomForMissing = "                                "
 
 // correctContents overwrites the table of contents in place with the corrected version, padded with spaces.

@@ -35,7 +35,8 @@ type Dir struct {
 	ReadOnly bool
 	// Files is the file system of the log and the snapshots. If it is nil, the operating system's is used.
 	Files vfs.FS
-	// Hosted means that Path is a [GroupPath], which is created only when it is needed, and has no lock.
+	// Hosted is true if Path is one group's subdirectory in the data directory of a Host; see [GroupPath]. Such a
+	// subdirectory is created on first use, and has no lock of its own.
 	Hosted bool
 	// Synced means that no snapshot was published in the directory since [Dir.SyncGroups], so opening it needs no sync.
 	Synced bool

@@ -62,7 +62,8 @@ func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error
 // coveredInHost returns the last index of a group's newest undamaged snapshot.
 func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
-	d.Keep = math.MaxInt32 // remove nothing, because the group's policy is not known yet
+	// Don't let the store delete old snapshots, because the group's retention setting is not known yet.
+	d.Keep = math.MaxInt32
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return 0

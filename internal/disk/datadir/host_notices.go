@@ -48,10 +48,12 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 // SaveNotices atomically replaces the stored deletion and drain records.
 func (d Dir) SaveNotices(b notice.Board) error { return d.replaceFile(noticesFile, notice.Encode(b)) }
 
-// LifeInSnapshots returns the life ID in the newest snapshot of a stopped group, or 0 if there is none.
+// LifeInSnapshots returns the unique ID that a stopped group got at its bootstrap (Configuration.Life). It reads the ID
+// from the group's newest snapshot, and returns 0 if there is none.
 func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
-	d.Keep = math.MaxInt32 // remove nothing, because the group's policy is not known
+	// Don't let the store delete old snapshots, because the group's retention setting is not known here.
+	d.Keep = math.MaxInt32
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return 0

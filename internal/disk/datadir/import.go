@@ -62,7 +62,8 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 			err = errors.Join(err, f())
 		}
 		if errors.Is(missing, fs.ErrNotExist) {
-			_ = d.files().Remove(d.Path) // it may not have been created
+			// Ignore the error, because the import may have failed before it created the directory.
+			_ = d.files().Remove(d.Path)
 		}
 	}
 	return raft.SnapshotMeta{}, err
@@ -122,9 +123,10 @@ func (d Dir) importInto(
 	return meta, d.importLog(s.Log, first, meta)
 }
 
-// peekHeld reports whether r has the backup of a held group, and returns a reader for the whole backup.
+// peekHeld reports whether the backup in r has the flag format.TypedHeld, which suspends the restored group's alarms,
+// events and background work. It consumes the start of r, so it also returns a reader for the whole backup.
 func peekHeld(r io.Reader) (whole io.Reader, held bool, err error) {
-	// ReconfigureExport reads the manifest and no further. The snapshot's stream comes next.
+	// Call ReconfigureExport only to skip the backup's manifest. It leaves r at the start of the state machine's data.
 	var consumed bytes.Buffer
 	unchanged := func(backup raft.SnapshotMeta) raft.Configuration { return backup.Configuration }
 	if _, err := snapshot.ReconfigureExport(io.TeeReader(r, &consumed), unchanged); err != nil {
@@ -171,8 +173,8 @@ func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.S
 	term, index := meta.Last.Term+1, meta.Last.Index+1
 	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(first))
-	// The member votes for itself, so that no other member can lead in the new term. The vote also shows the only voter
-	// of a group that the group began on this member.
+	// Store a vote for this member itself, so that no other member can be elected in the new term. If the member is the
+	// only voter, it also takes this vote as proof that the group was created here.
 	hard := raft.HardState{Term: term, Vote: d.Member.ID}
 	return s.Write([]logmanager.Write{{
 		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
@@ -204,7 +206,8 @@ func (d Dir) undoer(store string) func() error {
 
 // removeAll removes a file, or a directory with all that it holds.
 func removeAll(files vfs.FS, name string) error {
-	inside, _ := files.List(name) // fails for a file
+	// If name is a regular file, List fails, and there are no children to remove.
+	inside, _ := files.List(name)
 	for _, child := range inside {
 		if err := removeAll(files, filepath.Join(name, child)); err != nil {
 			return err

@@ -131,7 +131,8 @@ func (r *Report) Witness() bool {
 
 func (r *Report) readLog(d Dir) (err error) {
 	d.Covered = func(raft.GroupID) raft.Index {
-		if r.Witness() { // a witness needs its whole log, see the function Covered
+		// A witness's snapshot can't make up for corrupt entries, because other members may need its whole log.
+		if r.Witness() {
 			return 0
 		}
 		return r.newest().Last.Index
@@ -167,7 +168,8 @@ func (r *Report) load(store logmanager.Store) error {
 	newest := r.newest()
 	if stored.Base.Index > newest.Last.Index {
 		r.LacksState = true
-		// Pretend that the missing snapshot exists, to report on the rest of the log.
+		// No intact snapshot covers the compacted entries. Pretend that one does, so that the remaining log can still
+		// be loaded for the report.
 		newest = raft.SnapshotMeta{Last: stored.Base}
 	}
 	tail, err := logmanager.NewTail(stored, newest, 0)

@@ -79,13 +79,14 @@ func openForRecovery(dir string, readOnly bool) (d Dir, store *logmanager.Segmen
 type recovery struct {
 	writes  []logmanager.Write
 	records []AuditRecord
-	// witness, if not nil, has entries to append before the writes. A group with a witness is alone in its directory.
+	// witness, if not nil, is a witness's log from which the member's missing entries are copied before the new
+	// configuration is written. It is used only for data directories with a single group.
 	witness *witnessLog
 }
 
-// plannedTail returns the in-memory log of d's group, to which the recovery will append the new configuration. It
-// stores nothing. It does read all entries that the witness will contribute, to detect damage before anything has
-// changed.
+// plannedTail returns the group's log as it will be just before the recovery appends the new configuration. The result
+// is only in memory, and nothing is written. If entries are to be copied from a witness, it reads them all, so that
+// corruption is found before the recovery changes anything.
 func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail, error) {
 	if r.witness == nil {
 		return d.tail(store)
@@ -151,7 +152,8 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 	d.Member.Group = group
 	s, err := d.OpenSnapshots()
 	if err != nil {
-		return 0 // Dir.tail reports the error later
+		// Ignore the error here. The recovery opens the snapshots again in Dir.tail, and reports it there.
+		return 0
 	}
 	defer s.Close()
 	return Covered(s, d.Member.ID)

@@ -54,7 +54,9 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 		return err
 	}
 	s.log = log
-	return s.load(log) // a member may have run since Inspect released the lock
+	// Refresh the report from the log. The directory was briefly unlocked after Inspect, so a member may have changed
+	// it.
+	return s.load(log)
 }
 
 func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) error {

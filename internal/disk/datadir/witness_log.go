@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// A witness has no state machine, so a group can't be recovered from its directory alone. But its log may continue the
-// log of a full member, or a backup. A forced recovery then first appends the witness's entries, as the witness would
-// have done as an interim leader.
+// A witness stores log entries but has no state machine, so a group can't be recovered from a witness alone. But the
+// witness may have newer entries than a surviving full member, or than a backup. A forced recovery then first appends
+// those entries, just as the witness would have replicated them as an interim leader.
 
 // ErrNotContinued means that a witness's log does not continue a member's log or a backup.
 var ErrNotContinued = errors.New("the log of the witness can't be used")
@@ -66,8 +66,9 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 		w.tail.First(), other.Last())
 }
 
-// appendTo replaces the entries after shared with those of the witness, and passes each resulting write to store.
-// After any number of these writes the log is valid, so a recovery that was interrupted can be repeated.
+// appendTo copies the witness's entries into tail. shared is the last index at which the two logs agree; tail's later
+// entries are replaced. The callback store is called for each batch. The log is valid after every batch, so an
+// interrupted recovery can be repeated.
 func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store func(logmanager.Write) error) error {
 	if term := w.tail.HardState().Term; tail.HardState().Term < term {
 		tail.SetHardState(raft.HardState{Term: term})
@@ -95,8 +96,8 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 	return nil
 }
 
-// extend returns the in-memory log of the member in d, continued with the witness's entries. It calls write with each
-// log write that is needed to store those entries.
+// extend loads the log of the member in d, appends the witness's newer entries to it in memory, and returns the result.
+// It passes each batch of changes to the callback write, which may store or discard it.
 func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.Tail, error) {
 	if m := w.dir.Member; m.Cluster != d.Member.Cluster || m.Group != d.Member.Group {
 		return nil, fmt.Errorf("%w: %s belongs to group %s", raft.ErrWrongCluster, w.dir.Path, m.Group)
@@ -132,14 +133,16 @@ func CheckWitnessLog(dir, witnessDir string) (err error) {
 
 func discard(logmanager.Write) error { return nil }
 
-// UnpackForRecovery creates the data directory of a member of the backup's own group, with the backup as its snapshot
-// and an empty log. The member has no vote, so the directory is useful only for [RecoverWithWitness].
+// UnpackForRecovery creates a data directory with the backup as its snapshot, and an empty log. The directory belongs
+// to the group from which the backup was taken. Its member can't vote, so it is useful only as input to
+// [RecoverWithWitness].
 //
-// It fails, and creates nothing, unless the log in witnessDir continues the backup. If d is read-only, it only checks
-// that.
+// It fails, and creates nothing, unless the log in witnessDir has the entries that directly follow the backup. If d is
+// read-only, it only performs the checks.
 func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.SnapshotMeta, err error) {
 	backup, err = snapshot.ReconfigureExport(backup, func(m raft.SnapshotMeta) raft.Configuration {
-		meta = m // only read the metadata
+		// This callback changes nothing. It only captures the backup's metadata.
+		meta = m
 		return m.Configuration
 	})
 	if err != nil {
@@ -148,7 +151,9 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 	if err := checkContinues(witnessDir, meta); err != nil {
 		return meta, err
 	}
-	if (Dir{Path: d.Path}).HasLog() { // a read-only file system would pretend that the directory exists
+	// Use a Dir without ReadOnly for this check, because the read-only file system pretends that every directory
+	// exists.
+	if (Dir{Path: d.Path}).HasLog() {
 		return meta, fmt.Errorf("%s %w", d.Path, errOccupied)
 	}
 	if d.ReadOnly {
@@ -161,7 +166,8 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 	return meta, nil
 }
 
-// checkContinues returns an error unless the log in witnessDir continues a snapshot.
+// checkContinues returns an error unless the witness's log in witnessDir has the entries that directly follow the
+// snapshot meta.
 func checkContinues(witnessDir string, meta raft.SnapshotMeta) error {
 	w, err := openWitnessLog(witnessDir)
 	if err != nil {
