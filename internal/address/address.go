@@ -21,7 +21,8 @@ var (
 	hostName = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?$`)
 )
 
-// CheckText rejects unprintable characters. Nothing more can be checked in an address for a custom dialer.
+// CheckText returns an error if addr contains an unprintable character. It is the only check that is possible with a
+// custom dialer, whose addresses may have any syntax.
 func CheckText(addr string) error {
 	for _, r := range addr {
 		if !unicode.IsPrint(r) || r == utf8.RuneError {
