@@ -1,7 +1,7 @@
 package format
 
-// Package typed writes and reads its own snapshots. Package snapshot needs the constants below to mark a backup as
-// held; see snapshot.HoldExport. docs/internals/FORMAT.md describes the format.
+// These constants describe the header of the snapshots that package typed writes; see docs/internals/FORMAT.md. They
+// are defined here because snapshot.HoldExport also needs them, to set the flag TypedHeld in a backup.
 const (
 	// TypedMagic begins the stream of a snapshot of package typed. It is followed by a version byte and a byte of
 	// flags.
@@ -11,16 +11,18 @@ const (
 	// TypedHeadBytes is the size of the magic, the version and the flags.
 	TypedHeadBytes = len(TypedMagic) + 2
 
-	// TypedHeld is the flag that marks a group as held: it runs no alarms, events or background work until
-	// typed.Release. Releases that can't hold a group refuse a snapshot with this flag.
+	// TypedHeld is the header flag that suspends a group's alarms, events and background work until typed.Release is
+	// called. Library versions without this feature reject a snapshot with the flag.
 	TypedHeld = 1 << 4
-	// TypedInFile is the flag of a stream that ends after its head. The real stream is in the file TypedFile.
+	// TypedInFile is the header flag that says that the snapshot's data does not follow the header, but is in the
+	// separate snapshot file TypedFile.
 	TypedInFile = 1 << 5
-	// TypedFile is the name of the file that contains the real stream if TypedInFile is set.
+	// TypedFile is the name of the snapshot file that contains the state machine's data if the flag TypedInFile is set.
 	TypedFile = "jraft.typed"
 )
 
-// TypedFlags returns the flags of a snapshot whose stream begins with head, and whether package typed has written it.
+// TypedFlags parses head, the first bytes of a snapshot's data. If package typed has written the snapshot, it returns
+// the header's flags and true.
 func TypedFlags(head []byte) (flags byte, isTyped bool) {
 	if len(head) < TypedHeadBytes || string(head[:len(TypedMagic)]) != TypedMagic {
 		return 0, false
