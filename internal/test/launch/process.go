@@ -84,11 +84,13 @@ func StartPiped(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	return p
 }
 
-// starting is held while a process is being started, so that the child can't inherit the listener of checkFree.
+// starting is held while a process is being started, and while checkFree probes a port. Otherwise the child could
+// inherit the probe's listener, and keep the port busy.
 var starting sync.Mutex
 
 func (p *Process) run(started chan<- error) {
-	runtime.LockOSThread() // see endWithThread
+	// On Linux, the child is killed when the thread that started it ends. So keep this thread until the child exits.
+	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	endWithThread(p.cmd)
 	starting.Lock()
