@@ -133,7 +133,7 @@ var (
 	ErrUnsupportedProtocol             = upstream.ErrUnsupportedProtocol
 )
 
-// The functions of hashicorp/raft that need no running member.
+// These functions are re-exported unchanged from hashicorp/raft, because they don't involve a running member.
 var (
 	BootstrapCluster               = upstream.BootstrapCluster
 	DecodeConfiguration            = upstream.DecodeConfiguration

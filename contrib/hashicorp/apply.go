@@ -70,7 +70,8 @@ func (r *Raft) VerifyLeader() Future {
 		defer cancel()
 		_, err := r.Node().Read(ctx)
 		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
-			return ErrLeadershipLost // another leader may have confirmed the read
+			// Read also succeeds on a follower, so it proves leadership only if this member still leads the same term.
+			return ErrLeadershipLost
 		}
 		return r.theirError(err)
 	})

@@ -187,10 +187,12 @@ func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
 	return dir.Export(w, meta.Last)
 }
 
-// rewind handles a live store (see snapshotStore) whose state is at an index between the entries of a restore. A member
-// that started at that index would miss the earlier entries, and so the whole restore. So rewind makes the member start
-// at the last snapshot before the restore, which Stage has recorded. The state machine skips the entries that it
-// already has.
+// rewind makes the member start from an older snapshot if it may have stopped in the middle of a [Raft.Restore].
+//
+// Restore replicates a backup as a series of log entries. Some SnapshotStores list the FSM's current state as their
+// newest snapshot, and its index may lie within that series. A member that started there would miss the first part of
+// the backup, and so the whole restore. It starts instead from the last snapshot before the series, which Stage has
+// recorded. The state machine skips the entries that it has already applied.
 func (s *snapshotStore) rewind(logs *logStore) error {
 	raw, err := optional(s.stable.Get([]byte(keyRestore)))
 	var n snapshotNote
@@ -198,18 +200,21 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 		return err
 	}
 	if first, _, err := logs.bounds(); err != nil || first > uint64(n.Index)+1 {
-		return err // the log has been compacted since the restore began, so the restore is over
+		// The log has been compacted since the last Raft.Restore began, so that restore has ended.
+		return err
 	}
 	parts := false
 	for i := n.Index + 1; i <= s.newest.Last.Index; i++ {
 		e, err := logs.entry(i)
 		if errors.Is(err, ErrLogNotFound) {
-			return nil // the state came from an installed snapshot beyond the end of the log
+			// The log ends before the newest snapshot, so the snapshot was received from a leader. Start from it.
+			return nil
 		} else if err != nil {
 			return err
 		}
 		if i == s.newest.Last.Index && e.ID() != s.newest.Last {
-			return nil // the state came from an installed snapshot that conflicts with the log
+			// The log conflicts with the newest snapshot, so the snapshot was received from a leader. Start from it.
+			return nil
 		}
 		parts = parts || e.Kind == jraft.EntryRestore
 	}

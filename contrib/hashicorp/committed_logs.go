@@ -71,7 +71,8 @@ func (r *Raft) trackCommits() error {
 		if n := r.Node(); n != nil {
 			s := n.Status()
 			commit = max(commit, min(uint64(s.Applied), r.LastIndex()))
-			// If the terms differ, the member may already have replaced the entries that are being stored.
+			// Use the member's commit index only if its log ends in the same term as the entries being stored.
+			// Otherwise a new leader may already have replaced these entries, and they must not be marked as committed.
 			if uint64(s.LastTerm) == last.Term {
 				commit = max(commit, uint64(s.Commit))
 			}
@@ -81,8 +82,8 @@ func (r *Raft) trackCommits() error {
 	return nil
 }
 
-// replayCommitted applies the entries up to the stored commit index, before the member starts. It stops at the first
-// entry of a restore, and leaves the rest to the member.
+// replayCommitted applies the entries up to the stored commit index, before the member starts. It stops early at an
+// entry that [Raft.Restore] has appended. The member applies the remaining entries once it runs.
 func (r *Raft) replayCommitted() error {
 	commit, err := r.logs.logs.(CommitTrackingLogStore).GetCommitIndex()
 	if err != nil {

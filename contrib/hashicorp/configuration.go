@@ -17,8 +17,9 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// These constants duplicate message.PortableLife and message.ForeignIncarnation. This package can't import internal
-// packages, because it is also built under the import path of hashicorp/raft.
+// These are the fixed IDs that identify a group (its life) and a member's log (its incarnation) when the data is shared
+// with hashicorp/raft, which has no such IDs. They are copies of message.PortableLife and message.ForeignIncarnation.
+// This package can't import internal packages, because it is also built under the import path of hashicorp/raft.
 const (
 	portableLife       = 1
 	foreignIncarnation = 1
@@ -48,9 +49,10 @@ func serverAddress(addr string) ServerAddress {
 	return ServerAddress(addr)
 }
 
-// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Each member converts independently, and must
-// get the same result regardless of how much of the log it has. So the life ID and the incarnations are constants, and
-// the origin stays unknown: a member that switches libraries continues an existing group, and never bootstraps one.
+// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Every member must get the same result,
+// however much of the log it has. So the IDs that jraft normally generates for the group (Life) and for each voter's
+// log (Incarnations) are constants here. Origin is left unset, because a member that switches libraries continues an
+// existing group, and never bootstraps one.
 func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error) {
 	ours := jraft.Configuration{Index: jraft.Index(index), Life: portableLife}
 	for _, s := range c.Servers {

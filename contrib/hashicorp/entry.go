@@ -60,9 +60,9 @@ func unpackCommand(e *jraft.Entry) *Log {
 	return l
 }
 
-// configurationLog returns the stored form of entry e, which changes the configuration from before to c. Leaders also
-// append configurations that change no server, for instance at the start of their term. These are stored as no-ops
-// for hashicorp/raft.
+// configurationLog converts the configuration entry e to a hashicorp/raft Log. c is the new configuration, and before
+// is the previous one. If both have the same servers, the Log has type LogNoop. jraft leaders append such
+// configurations, for instance at the start of their term.
 func configurationLog(e *jraft.Entry, c, before jraft.Configuration) *Log {
 	l := newLog(e)
 	l.Type, l.Data, l.Extensions = LogNoop, nil, append([]byte(configurationMark), e.Data...)

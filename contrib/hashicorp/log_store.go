@@ -26,7 +26,9 @@ type logStore struct {
 	log       *slog.Logger
 
 	maxCommandBytes int
-	use             atomic.Int32 // unwritten, written or sealed
+	// use tracks whether the store has been written to since it was loaded, or rejects writes; see seal. Its value is
+	// one of the constants unwritten, written and sealed.
+	use atomic.Int32
 
 	stored      storedEntries
 	deleting    sync.RWMutex  // keeps a Read from mixing entries from before and after a truncation
@@ -40,8 +42,9 @@ type logStore struct {
 	// never empty.
 	configurations []jraft.Configuration
 	obsolete       bool // the LogStore has only stale entries, which the next write deletes
-	restoring      bool // the last warning said that the log has entries of a restore
-	failure        error
+	// restoring is true while the log contains entries from Raft.Restore. A warning is logged whenever it changes.
+	restoring bool
+	failure   error
 }
 
 const (
@@ -52,12 +55,13 @@ const (
 
 var errSealed = errors.New("this member restarts to bootstrap its group")
 
-// seal makes the store reject writes until the next Load. It returns false if a write has already happened. A node
-// applies nothing before it has stored its term, so a node whose store is empty and sealed can be replaced without
-// side effects.
+// seal makes the store reject writes until the next Load. It returns false if a write has already happened.
+//
+// BootstrapCluster calls seal before it replaces the running node. The replacement has no side effects, because a node
+// that has not even stored a term has applied nothing.
 func (s *logStore) seal() bool { return s.use.CompareAndSwap(unwritten, sealed) }
 
-// Load returns the result of preload if there is one, and otherwise reads the log.
+// Load returns the stored state of the log. If preload has already read the log, Load returns that cached result, once.
 func (s *logStore) Load(jraft.GroupID) (logmanager.Stored, error) {
 	if stored := s.preloaded; stored != nil {
 		s.preloaded = nil
@@ -136,10 +140,12 @@ func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 	return found, nil
 }
 
-// scanTrailing extends the log backward to entries that the snapshot covers. These entries are optional: they only let
-// a follower catch up without a snapshot. So the scan stops at the first entry that is unreadable or from another term.
-// Entries of the snapshot's own term are certainly part of its history (§5.3, Log Matching). Older entries may never
-// have been committed, if hashicorp/raft installed an earlier snapshot over them.
+// scanTrailing scans the log backward from the snapshot's last entry, and adds the entries to found. They are optional:
+// they only let a slow follower catch up without a snapshot.
+//
+// The scan stops at an unreadable entry, or at an entry from a term before the snapshot's. Entries of the snapshot's
+// own term are certainly committed (§5.3, Log Matching). Older entries may be uncommitted leftovers, which
+// hashicorp/raft can leave behind when it installs a snapshot.
 func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	e, err := s.entry(found.Base.Index)
 	if err != nil || e.ID() != found.Base {
@@ -238,8 +244,9 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 	return s.failure
 }
 
-// warnOfRestoreEntries logs a warning when entries of a restore enter the log, because they prevent switching back to
-// hashicorp/raft. It logs again once those entries have been compacted.
+// warnOfRestoreEntries logs a warning when the log receives entries from [Raft.Restore]. hashicorp/raft can't apply
+// such entries, so the member can't switch back to that library. A second message is logged once the entries have been
+// compacted.
 func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
 	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
@@ -262,7 +269,9 @@ func (s *logStore) prepare(w *logmanager.Write) error {
 	if w.Reset.Index > 0 || s.obsolete {
 		snapshot := s.snapshot()
 		if snapshot.Last != w.Reset && w.Reset.Index > 0 {
-			snapshot.Configuration = jraft.Configuration{} // unknown, so the next configuration is stored as a LogConfiguration
+			// The log is being reset to a snapshot other than the newest, so its configuration is unknown. Use an empty
+			// one. The next configuration entry then counts as a change, and is stored as a LogConfiguration.
+			snapshot.Configuration = jraft.Configuration{}
 		}
 		s.obsolete, s.configurations = false, []jraft.Configuration{snapshot.Configuration}
 		base := max(w.Reset.Index, jraft.Index(s.base.Load()))

@@ -19,8 +19,8 @@ import (
 // jraft member does not give:
 //
 //   - An entry is in the LogStore before it is applied.
-//   - A snapshot is restored before the member relies on it. So the state can be ahead of the
-//     member, and entries that the state already includes are skipped.
+//   - A received snapshot is restored before the member acknowledges it. The FSM can therefore be ahead of the
+//     member's applied index, and entries that it already has are skipped.
 //   - A server that was removed applies nothing more, although the leader still sends it entries
 //     for a moment.
 type machine struct {
@@ -32,9 +32,11 @@ type machine struct {
 	outside   func() bool   // reports whether this server is missing from the newest configuration
 	halt      chan struct{} // closed when the node begins to shut down
 
-	changed atomic.Bool   // the state has changed since the start
-	parked  atomic.Bool   // applying is paused until this removed server is added again
-	ahead   atomic.Uint64 // the last index that the FSM got from a restore or replay, rather than from the member
+	changed atomic.Bool // the state has changed since the start
+	parked  atomic.Bool // applying is paused until this removed server is added again
+	// ahead is the last index that the FSM has reached by restoring a snapshot, or by replaying the log at startup. If
+	// the member later delivers entries up to this index, they are skipped.
+	ahead   atomic.Uint64
 	current atomic.Uint64 // the last index that the FSM has been given, or is about to be given
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
 	led     atomic.Uint64 // the last term in which this member led
@@ -139,7 +141,8 @@ func (m *machine) awaitConfiguration(c jraft.Configuration) *Log {
 	if !m.logs.stored.await(m.halt, func() bool {
 		var err error
 		if e, err = m.logs.entry(c.Index); err != nil || e.Kind != jraft.EntryConfiguration {
-			return m.has(c.Index) // an installed snapshot may have replaced the entry
+			// The entry is not in the LogStore. Keep waiting, unless an installed snapshot already covers it.
+			return m.has(c.Index)
 		}
 		stored, _ := jraft.DecodeConfiguration(e.Index, e.Data)
 		return sameServers(stored, c) || m.has(c.Index)
@@ -189,7 +192,7 @@ func (m *machine) forNode() fsm.StateMachine {
 	return m
 }
 
-// batchMachine is the machine for a [BatchingFSM].
+// batchMachine adapts the program's [BatchingFSM] to fsm.BatchApplier.
 type batchMachine struct {
 	*machine
 	batcher BatchingFSM

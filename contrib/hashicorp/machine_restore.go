@@ -13,8 +13,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// The FSM is restored from the reader that its own SnapshotStore returns from Open, because it may depend on that
-// reader's concrete type. The only exception is the trial restore of a backup.
+// FSM.Restore may depend on the concrete type of the reader that the program's SnapshotStore returns from Open. So
+// every snapshot is written to that store first, and restored from there. The only exception is the test of a backup,
+// which the FSM reads directly; see the type trial.
 
 // storedSnapshot names a snapshot in the program's store.
 type storedSnapshot struct {
@@ -25,7 +26,8 @@ type storedSnapshot struct {
 // restorePause is the time between two attempts to restore a snapshot.
 const restorePause = time.Second
 
-// wrappedContent is a [ReadCloserWrapper]: some state machines need the reader of their own store.
+// wrappedContent is the reader that is passed to FSM.Restore. It implements [ReadCloserWrapper], because some state
+// machines unwrap it to get the reader that their SnapshotStore has returned.
 type wrappedContent struct{ io.ReadCloser }
 
 func (w wrappedContent) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
@@ -73,8 +75,9 @@ func (m *machine) install(s storedSnapshot) error {
 	return m.restoreStored(s)
 }
 
-// lockRestored locks m.mu once the FSM's state is known. Until then it retries the restore that failed. After a failed
-// installation the leader usually resends the snapshot, but a new leader may send entries instead.
+// lockRestored locks m.mu. If the last FSM.Restore has failed, the FSM's state is undefined, so lockRestored first
+// retries that restore until it succeeds. It can't rely on the leader to resend the snapshot, because a new leader may
+// send entries instead.
 func (m *machine) lockRestored() {
 	for !m.tryLockRestored() {
 		select {
@@ -88,15 +91,17 @@ func (m *machine) lockRestored() {
 func (m *machine) tryLockRestored() (sound bool) {
 	m.mu.Lock()
 	defer func() {
-		if !sound { // the lock is also released after a panic
+		// Keep the lock only on success. The unlock is deferred, so that it also happens if FSM.Restore panics.
+		if !sound {
 			m.mu.Unlock()
 		}
 	}()
 	return m.failed == nil || m.restoreStored(*m.failed) == nil
 }
 
-// Restore restores a backup, or returns to the previous state after the trial restore of a backup. Other snapshots
-// have already been restored, and are skipped.
+// Restore implements fsm.StateMachine. It has work to do in only two cases: to load a backup, and to return to the
+// previous state after a backup was loaded as a test. It skips ordinary snapshots, because the FSM has already restored
+// them at startup or on arrival.
 func (m *machine) Restore(r fsm.SnapshotReader) error {
 	m.restored = true
 	last := r.Meta().Last
@@ -107,7 +112,9 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	if err := m.replaceState(r); err != nil {
 		return err
 	}
-	m.lockRestored() // the group has accepted the backup, so retry until this member has restored it too
+	// If the FSM has failed to restore the backup, retry until it succeeds. The group has already accepted the backup,
+	// so this member can't reject it.
+	m.lockRestored()
 	defer m.mu.Unlock()
 	return nil
 }
@@ -125,7 +132,8 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	case isOwn:
 		return m.endTrial(own)
 	case meta.Last.Index < m.snapshots.lastTaken():
-		// A trial restore begins by taking a snapshot that is one entry later than the backup, so this is a trial.
+		// The backup is only being tested, before it is replicated. Such a test can be recognized because the member
+		// first saves its own state, in a snapshot whose index is one higher than the backup's.
 		return m.beginTrial(meta, r)
 	}
 	w, err := m.snapshots.fill(meta, r)
@@ -140,15 +148,17 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	return nil
 }
 
-// trial is a backup that one member restores as a test, before the group gets it. It must not be stored as a
-// snapshot, because after a crash it would become this member's state. So the FSM reads it as a plain stream.
+// trial is the reader for a test restore: one member loads a backup to check it, before the backup is replicated to the
+// group. The FSM reads the backup directly, bypassing the SnapshotStore. If the backup were stored there, it would
+// become this member's state after a crash.
 type trial struct {
 	backup io.Reader
 	stable StableStore
 	read   bool // the FSM has begun to read the backup
 }
 
-// Read reads the backup. The first call durably records that the FSM's state can't be trusted at the next start.
+// Read reads the backup that is being tested. The first call sets a flag in the StableStore, because the FSM is about
+// to overwrite its real state. After a crash, the flag forces the FSM to be restored from a snapshot.
 func (t *trial) Read(p []byte) (int, error) {
 	if !t.read {
 		if err := t.stable.SetUint64([]byte(keyTrial), 1); err != nil {
@@ -159,9 +169,9 @@ func (t *trial) Read(p []byte) (int, error) {
 	return t.backup.Read(p)
 }
 
-// beginTrial tests a backup, and returns an error if the backup is rejected. Normally the test is that the FSM restores
-// the backup. That is impossible if the FSM does not accept a plain stream, or if the store keeps no copy of the
-// previous state. The test is then only to write the backup to the SnapshotStore.
+// beginTrial tests a backup before it is replicated, and returns an error if it is unusable. Normally it lets the FSM
+// restore the backup. In two cases it only checks that the SnapshotStore accepts the backup: if the FSM rejects readers
+// that don't come from its own store, and if the store keeps no copy of the current state to return to.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 	m.trial = trial{backup: backup, stable: m.snapshots.stable}
 	live := m.snapshots.live.Load()
@@ -172,7 +182,9 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 		}
 	}
 	w, err := m.snapshots.fill(meta, backup)
-	if err == nil && live { // closing is safe, because a live store only sets the snapshot aside
+	// This kind of SnapshotStore makes a snapshot permanent only in FSM.Restore. So the sink can be closed without
+	// making the tested backup this member's state.
+	if err == nil && live {
 		return w.close()
 	} else if err == nil {
 		w.Abort()
@@ -191,8 +203,9 @@ func (m *machine) endTrial(own snapshotReader) error {
 	return m.snapshots.stable.SetUint64([]byte(keyTrial), 0)
 }
 
-// start restores the FSM from the newest snapshot, unless the FSM keeps its state itself. It reports whether the
-// previous run ended during a trial restore.
+// start restores the FSM from the newest snapshot, unless the FSM persists its own state (keepsState). It reports
+// whether the previous process ended while the FSM had a backup loaded as a test. In that case the snapshot is always
+// restored.
 func (m *machine) start(keepsState bool) (interrupted bool, err error) {
 	last, indexErr := m.logs.logs.LastIndex()
 	trying, trialErr := optional(m.snapshots.stable.GetUint64([]byte(keyTrial)))

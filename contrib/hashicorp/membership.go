@@ -65,7 +65,9 @@ func (r *Raft) DemoteVoter(id ServerID, prevIndex uint64, timeout time.Duration)
 		case isStaging(&c.members, id):
 			return c.make(node.SetPriority(id, 0))
 		}
-		return c.make(node.Promote(c.members.Voters[0].ID)) // changes nothing, but checks prevIndex
+		// The server has no vote to lose, but prevIndex must still be checked. So request a no-op: promote an existing
+		// voter.
+		return c.make(node.Promote(c.members.Voters[0].ID))
 	})
 }
 
@@ -132,14 +134,15 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
 		return 0, ErrLeadershipTransferInProgress
 	}
 	n, conf := r.Node(), r.config.Load()
-	ctx, cancel := r.leadershipContext(s, conf.HeartbeatTimeout) // the change itself may end the leadership
+	// A leader that removes or demotes itself steps down. Allow a grace period after that, to still get the result.
+	ctx, cancel := r.leadershipContext(s, conf.HeartbeatTimeout)
 	defer cancel()
 	changes := &changer{r, ctx, s.Configuration, prevIndex}
 	if err := e(changes); err != nil {
 		return 0, r.theirError(err)
 	}
 	c := changes.members
-	// Wait until the status, which lags slightly, shows the change. The caller expects to see it there.
+	// Node.Status lags slightly. Wait until it shows the new configuration, so that the caller can read its own change.
 	for ; ctx.Err() == nil; pause(ctx) {
 		now := n.Status()
 		if now.Configuration.Index >= c.Index && (c.IsVoter(s.ID) || now.Role != node.Leader) {

@@ -84,7 +84,9 @@ func (r *Raft) runMetrics() {
 			return
 		}
 		s := r.Node().Status()
-		if r.stateOf(&s) == Candidate { // hashicorp/raft counts each election round
+		// Increment the counter once per timeout while this member is a candidate, because hashicorp/raft counts every
+		// election attempt.
+		if r.stateOf(&s) == Candidate {
 			metrics.count("state", "candidate")
 		}
 		if s.Role != node.Leader {

@@ -206,7 +206,8 @@ func (t *NetworkTransport) dial(ctx context.Context, addr string) (net.Conn, err
 	}
 }
 
-// trackedConn is a connection that CloseStreams can find.
+// trackedConn is a connection that is registered with its transport while it is open, so that CloseStreams can close
+// it.
 type trackedConn struct {
 	net.Conn
 	all *sync.Map

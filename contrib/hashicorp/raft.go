@@ -50,8 +50,10 @@ type Raft struct {
 	snapshots *snapshotStore
 	carrier   Transport // the transport that the program passed to NewRaft
 	transport transport.Transport
-	tunnel    *tunnel    // nil if messages go directly through a NetworkTransport
-	tap       chan<- RPC // feeds a type that overrides NetworkTransport.Consumer, or is nil
+	tunnel    *tunnel // nil if messages go directly through a NetworkTransport
+	// tap carries synthetic AppendEntries calls to a program that observes them by overriding
+	// NetworkTransport.Consumer. It is nil for other programs.
+	tap chan<- RPC
 
 	mu      sync.Mutex // held while the node is replaced, tuned or stopped
 	node    atomic.Pointer[node.Node]
@@ -166,9 +168,9 @@ func (r *Raft) connect() error {
 	return nil
 }
 
-// otherAddress returns a Peer with this member's id and its transport's address, if the configuration lists the member
-// under a different address. In hashicorp/raft no server dials the leader, so the configured address may never have
-// worked. The member tries both addresses with peers that don't answer.
+// otherAddress returns this member with its transport's address, if the configuration lists it under a different
+// address. Otherwise it returns nil. The configured address may be wrong without anyone having noticed, because in
+// hashicorp/raft no server dials the leader. So the member tries both of its addresses with peers that don't answer.
 func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	self := jraft.Peer{ID: jraft.PeerID(r.config.Load().LocalID), Addr: r.transport.Addr()}
 	listed, ok := members.Peer(self.ID)
@@ -180,7 +182,8 @@ func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	return []jraft.Peer{self}
 }
 
-// startNode starts a member on the stores. interrupted is true if the previous run ended during a trial restore.
+// startNode starts a jraft node on the program's stores. interrupted is true if the previous process ended while it was
+// testing a backup; startNode then clears the stored flag that says so.
 func (r *Raft) startNode(interrupted bool) error {
 	members, err := r.logs.preload()
 	if err == nil && r.RestoreCommittedLogs {
@@ -226,11 +229,12 @@ func (r *Raft) crashOn(fault error) {
 	}
 }
 
-// Node returns the underlying member. Its Apply accepts the same commands, also on followers. Its Read is
-// linearizable, and admin.Handler serves it to browsers and raftctl. It rejects what hashicorp/raft could not read
-// afterwards: sessions, and changes of several voters at once.
+// Node returns the underlying jraft node. The node's Apply accepts the same commands as [Raft.Apply], but also works on
+// followers, and its Read is linearizable. Pass the node to admin.Handler to manage it from a browser or with raftctl.
+// The node rejects sessions, and changes of several voters at once, because hashicorp/raft could not read their log
+// entries.
 //
-// [Raft.BootstrapCluster] replaces the node of a member without data, so call Node after that.
+// [Raft.BootstrapCluster] replaces the node, so call Node only after bootstrapping.
 func (r *Raft) Node() *node.Node { return r.node.Load() }
 
 // BootstrapCluster bootstraps a group on a member without data. On any other member it fails with [ErrCantBootstrap].
@@ -295,7 +299,8 @@ func (r *Raft) release() (err error) {
 	return errors.Join(err, r.snapshots.Close())
 }
 
-// outside reports whether the member has started, and is missing from its newest configuration.
+// outside reports whether this member is missing from the newest configuration. It returns false before the node has
+// started.
 func (r *Raft) outside() bool {
 	if r.Node() == nil {
 		return false
@@ -305,7 +310,8 @@ func (r *Raft) outside() bool {
 	return !listed
 }
 
-// noteAppended emits the metrics for entries that the LogStore has stored, and passes them to feedTap.
+// noteAppended is called after the LogStore has stored entries. It emits metrics, and shows the entries to programs
+// that observe AppendEntries calls.
 func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	if logs[0].Term == r.machine.leads.Load() {
 		metrics.since(begun, "leader", "dispatchLog")

@@ -10,8 +10,9 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// tuning converts the timeouts and the log retention of c. HeartbeatTimeout is how long a follower tolerates a silent
-// leader. Automatic snapshots are disabled, because runSnapshots takes them.
+// tuning converts the timeouts and the log retention in c to jraft's settings. hashicorp/raft's HeartbeatTimeout
+// becomes the election timeout. The node's automatic snapshots are disabled, because this package schedules snapshots
+// itself in runSnapshots.
 func tuning(c *Config) node.Tuning {
 	timeout := max(c.HeartbeatTimeout, 10*time.Millisecond)
 	return node.Tuning{

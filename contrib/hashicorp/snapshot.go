@@ -68,7 +68,8 @@ func (r *Raft) compacted(snapshot jraft.Index) bool {
 	return s.Snapshot.Last.Index >= snapshot && r.logs.base.Load()+1 >= uint64(s.First)
 }
 
-// runSnapshots takes snapshots by the rules of [Config], and after a restore.
+// runSnapshots takes snapshots according to Config.SnapshotInterval and Config.SnapshotThreshold. It also takes one
+// after each [Raft.Restore].
 func (r *Raft) runSnapshots() {
 	interval := r.config.Load().SnapshotInterval
 	vary := func() <-chan time.Time { // add jitter, so that members don't take snapshots at the same time
@@ -97,8 +98,8 @@ func (r *Raft) runSnapshots() {
 	}
 }
 
-// compactRestore compacts the entries of a restore out of the log, so that the member can switch back to hashicorp/raft
-// again.
+// compactRestore takes a snapshot and compacts the log, if the log has entries from [Raft.Restore]. hashicorp/raft
+// can't apply such entries, so they would keep the member from switching back to that library.
 func (r *Raft) compactRestore() {
 	last, n := r.logs.lastRestore.Load(), r.Node()
 	if last <= r.logs.base.Load() || uint64(n.Status().Applied) < last {
@@ -106,7 +107,9 @@ func (r *Raft) compactRestore() {
 	}
 	if uint64(r.snapshots.current().Last.Index) < last {
 		if _, err := n.Snapshot(r.life); err != nil {
-			return // the restore is not complete yet, or the node has logged the error
+			// Try again later. Either a backup is still being restored, or the snapshot has failed and the node has
+			// logged why.
+			return
 		}
 	}
 	r.mu.Lock()

@@ -24,18 +24,22 @@ var errOnlyStream = fmt.Errorf("%w: snapshots of hashicorp/raft have neither fil
 // snapshotStore implements [snapshot.Store] on the program's [SnapshotStore]. It exposes only the newest snapshot. The
 // program's store verifies the snapshots, and decides how many to keep.
 //
-// A SnapshotStore need not keep copies of the state. A "live" store belongs to a state machine that is durable by
-// itself. Its List and Open return the current state, which is ahead of the newest snapshot. A live store keeps a
-// received snapshot temporarily, under the id of the snapshot's sink, until FSM.Restore makes that snapshot permanent.
+// If the FSM persists its own state, its SnapshotStore may keep no snapshots at all. This package calls such a store
+// "live". Its List and Open return the FSM's current state, which may be newer than the last snapshot taken. It keeps a
+// snapshot from the leader only temporarily, under the sink's id, until FSM.Restore loads that snapshot.
 type snapshotStore struct {
-	store       SnapshotStore
-	stable      StableStore
-	trans       Transport
-	owner       snapshot.Options
-	transfers   transfers
-	state       *machine
-	lastRestore *atomic.Uint64 // points to logStore.lastRestore
-	live        atomic.Bool    // the store is known to serve the current state instead of copies
+	store     SnapshotStore
+	stable    StableStore
+	trans     Transport
+	owner     snapshot.Options
+	transfers transfers
+	state     *machine
+	// lastRestore is the index of the newest log entry that Raft.Restore has appended. It points to
+	// logStore.lastRestore.
+	lastRestore *atomic.Uint64
+	// live is set once the program's SnapshotStore has turned out to return the FSM's current state, instead of saved
+	// snapshots.
+	live atomic.Bool
 
 	mu       sync.Mutex
 	newest   jraft.SnapshotMeta
@@ -81,8 +85,9 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 	_ = json.Unmarshal(rawNotes, &notes) // there may be no notes
 	for _, n := range notes {
 		c, err := jraft.DecodeConfiguration(jraft.Index(index), n.Configuration)
-		// RecoverCluster writes a snapshot with configuration index 1. Ignore the notes for such a snapshot, because a
-		// note from before the recovery may have the same last entry.
+		// A configuration index of 1 indicates a snapshot written by RecoverCluster. Don't apply the extra metadata
+		// from the StableStore to it: that metadata may belong to a snapshot from before the recovery with the same
+		// last entry.
 		recovered := index == 1
 		if err == nil && !recovered && n.Term == meta.Last.Term && n.Index == meta.Last.Index &&
 			sameServers(c, meta.Configuration) {
@@ -183,8 +188,9 @@ func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadClo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// If the store returned a later state than was requested, that state may be at an index between the entries of a
-	// restore. The receiver would then miss the restore's earlier entries.
+	// Raft.Restore replicates a backup as a series of log entries. If the store has returned a newer state than was
+	// requested, its index may lie within that series. Reject it, because a follower that installed it would miss the
+	// first part of the backup.
 	amidRestore := m.Index > uint64(want.Last.Index) && s.lastRestore.Load() > uint64(want.Last.Index)
 	if m.Index < uint64(want.State) || lastOf(m) == s.partial || amidRestore {
 		_ = content.Close() // a read-only stream loses nothing if Close fails
@@ -197,7 +203,9 @@ func (s *snapshotStore) Open(last jraft.LogID) (snapshot.Reader, error) {
 	switch meta := s.current(); {
 	case meta.Last != last:
 		return nil, fmt.Errorf("%w: %v", snapshot.ErrGone, last)
-	case last.Index != s.lastTaken(): // the FSM has already restored this snapshot; see [machine]
+	// This snapshot was loaded at startup or received from the leader, so the FSM has already restored it. An empty
+	// reader is enough.
+	case last.Index != s.lastTaken():
 		return snapshotReader{io.NopCloser(io.MultiReader()), meta}, nil
 	default:
 		_, content, err := s.open(meta)
@@ -245,7 +253,8 @@ func (s *snapshotStore) fill(meta jraft.SnapshotMeta, content io.Reader) (*snaps
 }
 
 func (s *snapshotStore) create(meta jraft.SnapshotMeta) (*snapshotWriter, error) {
-	// Store the snapshotNote first, because an FSM may publish the snapshot by closing the sink itself.
+	// Write the snapshot's extra metadata to the StableStore before creating the sink. Afterwards could be too late,
+	// because an FSM may close the sink itself, which publishes the snapshot.
 	notes, err := json.Marshal([]snapshotNote{noteOf(s.current()), noteOf(meta)})
 	if err == nil {
 		err = s.stable.Set([]byte(keySnapshots), notes)

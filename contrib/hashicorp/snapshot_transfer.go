@@ -35,12 +35,12 @@ type chunkRequest struct {
 	Offset   int64
 }
 
-// chunkHead is the header of a reply. It is followed by the data, and then the checksum of both. An empty reply means
-// that the source does not have the snapshot, or has dropped the transfer.
+// chunkHead is the header of the reply to a chunkRequest. It is followed by the chunk's data, and by a checksum of
+// both. An empty reply means that the sender does not have the snapshot, or has dropped the transfer.
 //
-// If the store returned a later state than was requested, its [SnapshotMeta] precedes the data of the first chunk as
-// JSON, and Offset is the negated length of that JSON. A follower of an earlier release rejects such a reply. Nothing
-// is lost, because that follower could never install a snapshot from such a store.
+// Some SnapshotStores return a newer state than the requested snapshot. The first chunk then begins with that state's
+// [SnapshotMeta] as JSON, and Offset is minus the length of the JSON. Followers of earlier releases reject such a
+// reply, but they could never install snapshots from those stores anyway.
 type chunkHead struct {
 	Offset, Total int64
 	Time          uint64 // the time of the snapshot's last entry
@@ -256,8 +256,8 @@ func (in *installation) Err() error   { return in.err }
 func (in *installation) Bytes() int64 { return in.received.Load() }
 func (in *installation) Done() bool   { return in.done }
 
-// switchToLaterState switches the installation to the later state that the source sends instead of the requested
-// snapshot. description is its SnapshotMeta as JSON.
+// switchToLaterState is called when the sender provides a newer snapshot than the one requested. It validates
+// description, the newer snapshot's SnapshotMeta as JSON, and continues the installation with that metadata.
 func (in *installation) switchToLaterState(description []byte) error {
 	var m SnapshotMeta
 	if json.Unmarshal(description, &m) != nil || m.Index <= uint64(in.meta.Last.Index) ||
@@ -274,9 +274,9 @@ func (in *installation) switchToLaterState(description []byte) error {
 	return err
 }
 
-// Commit restores the FSM from the snapshot, and then publishes the snapshot. The order matters: until the restore, a
-// live store (see snapshotStore) would lose the snapshot in a crash. So until then the member must neither acknowledge
-// the snapshot nor drop its log.
+// Commit restores the FSM from the received snapshot, and only then hands the snapshot to the member, which
+// acknowledges it and discards its log. The order matters, because some SnapshotStores make a received snapshot durable
+// only in FSM.Restore.
 func (in *installation) Commit() (jraft.SnapshotMeta, error) {
 	err := in.writer.close()
 	if err == nil {

@@ -17,7 +17,8 @@ import (
 // fault tolerance, or cost it its quorum. So such a server is added as [Staging], which has no vote, and the leader
 // promotes it once it has caught up.
 
-// stagingPriority marks a learner as [Staging].
+// stagingPriority is the value of Peer.Priority that marks a learner as [Staging], which means that the leader promotes
+// it once it has caught up.
 const stagingPriority = math.MaxInt32
 
 // joinStallTimeout is the minimum time without progress after which a new voter is added as [Staging] instead.

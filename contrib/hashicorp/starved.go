@@ -17,20 +17,22 @@ import (
 // timeout for a while.
 
 const (
-	// maxStretch is the largest factor for the timeout. It bounds how much later a dead machine is noticed.
+	// maxStretch is the largest factor by which the election timeout is lengthened while the process is starved of CPU.
+	// It bounds how much later a dead machine is noticed.
 	maxStretch = 3
-	// pauseMargin is how many times longer than a recent pause the next pause is assumed to be.
+	// pauseMargin is a safety factor. After a scheduling pause, the election timeout is lengthened to tolerate a pause
+	// this many times as long.
 	pauseMargin = 8
-	// stretchTime is how long the timeout stays lengthened after a pause. Pauses recur with garbage collections and
-	// snapshots, which may be that far apart.
+	// stretchTime is how long the election timeout stays lengthened after a scheduling pause. Such pauses recur with
+	// garbage collections and snapshots, which may be a minute apart.
 	stretchTime = time.Minute
 )
 
-// pauses tracks how much recent scheduling pauses lengthen the election timeout. The timeout must be multiplied by at
-// least n until the time until[n].
+// pauses tracks the factor by which the election timeout is multiplied because this process was recently starved of
+// CPU. until[n] is the time until which the factor is at least n.
 type pauses struct{ until [maxStretch + 1]time.Time }
 
-// note records how late a timer fired, and returns the factor for the timeout.
+// note records how late a timer has fired, and returns the factor by which to multiply the election timeout.
 func (p *pauses) note(now time.Time, late, timeout time.Duration) int {
 	p.until[min(1+int(pauseMargin*max(late, 0)/timeout), maxStretch)] = now.Add(stretchTime)
 	stretch := maxStretch

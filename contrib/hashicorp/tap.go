@@ -12,8 +12,8 @@ import (
 // calls that pass through. This library makes no such calls, so it feeds them synthetic ones. Otherwise the programs'
 // checks for stale reads would always pass.
 
-// startTap starts to feed synthetic AppendEntries calls to a type that overrides Consumer, and discards the calls
-// that it passes on.
+// startTap supports programs that observe AppendEntries calls by overriding NetworkTransport.Consumer. It periodically
+// sends synthetic calls to the channel in. The program forwards them to the channel out, where they are discarded.
 func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	r.tap = in
 	r.workers.Go(func() {
@@ -37,7 +37,8 @@ func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	})
 }
 
-// feedTap sends r.tap the AppendEntries call in which a follower of hashicorp/raft would have received entries.
+// feedTap sends a synthetic AppendEntries call with these entries to a program that observes such calls by overriding
+// NetworkTransport.Consumer. It does nothing on the leader.
 func (r *Raft) feedTap(entries []*Log) {
 	if r.tap == nil || r.Node() == nil {
 		return

@@ -25,8 +25,9 @@ type tunnel struct {
 	end      context.CancelFunc
 	serving  sync.WaitGroup
 
-	mu    sync.Mutex
-	lanes map[route]*lane // the lanes that have a running goroutine
+	mu sync.Mutex
+	// lanes has the send queue for each destination. A queue exists only while a goroutine is draining it.
+	lanes map[route]*lane
 }
 
 // These values in PrevLogTerm mark an AppendEntries call as tunneled, and say what it carries.
@@ -54,13 +55,14 @@ type route struct {
 	bulk bool
 }
 
-// lane is the queue of messages for one route.
+// lane is a queue of encoded messages that wait to be sent to one peer.
 type lane struct {
 	queue []*Log
 	bytes int
 }
 
-// newTunnel returns a tunnel that only sends, until listen is called.
+// newTunnel returns a transport that wraps jraft's messages in AppendEntries calls of carrier. It can send at once, but
+// receives only after listen is called.
 func newTunnel(carrier Transport, maxBytes int) *tunnel {
 	t := &tunnel{carrier: carrier, maxBytes: maxBytes, lanes: map[route]*lane{}}
 	t.life, t.end = context.WithCancel(context.Background())
@@ -123,7 +125,8 @@ func (t *tunnel) drain(to route) {
 	}
 }
 
-// take returns the messages for the next call. If there are none, it removes the lane.
+// take removes and returns the next batch of messages from a destination's send queue. If the queue is empty, take
+// deletes it and returns nil.
 func (t *tunnel) take(to route) []*Log {
 	t.mu.Lock()
 	defer t.mu.Unlock()

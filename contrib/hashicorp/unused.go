@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// unusedSettings returns the names of the settings that request a timing or batching that jraft does not implement.
-// They can't be treated as errors, because [DefaultConfig] sets one of them, and [NewTCPTransport] requires another.
+// unusedSettings returns the names of the timing and batching settings that the program has set, but that jraft
+// ignores. They cause only a warning, because even [DefaultConfig] and [NewTCPTransport] set some of them.
 func unusedSettings(c *Config, trans Transport) (names []string) {
 	note := func(name string, unused bool) {
 		if unused {

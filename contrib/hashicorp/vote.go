@@ -22,14 +22,16 @@ const (
 	keyTrial     = "jraft/trial"
 )
 
-// theirCandidate is the placeholder for a vote that hashicorp/raft stored. hashicorp/raft stores the candidate's
-// address, whereas jraft stores its id. Neither library recognizes the other's value, so each rejects every candidate
-// for the rest of that term.
+// theirCandidate is loaded as the member's vote if hashicorp/raft has stored the vote. hashicorp/raft stores the
+// candidate's address, whereas jraft needs its id. The placeholder matches no candidate, so the member grants no
+// further vote in that term. hashicorp/raft behaves in the same way when it finds a vote stored by jraft.
 const theirCandidate = "a-candidate-of-hashicorp-raft"
 
-// candidatePrefix returns the prefix of a stored candidate id. The prefix contains the term, because hashicorp/raft
-// writes the term of a vote before it writes the candidate. A crash between those two writes would otherwise turn
-// jraft's old vote into a vote in the new term, granted without comparing logs.
+// candidatePrefix returns the prefix with which a vote's candidate id is stored. The prefix ties the id to its term.
+//
+// hashicorp/raft stores a vote in two writes: first the term, then the candidate. A crash in between leaves the new
+// term next to the old candidate. Without the prefix, jraft would read that as a vote in the new term, granted without
+// comparing logs.
 func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
 
 // optional treats a missing key as a zero value. Stores have no common error value for a missing key, only the text

@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// A program may wrap a NetworkTransport as a Transport inside a type of its own, to count, delay or drop calls.
-// Messages are then tunneled through the wrapper's AppendEntries. The local NetworkTransport unpacks the messages and
-// sends them as usual, so peers need not have a wrapper.
+// A program may wrap a NetworkTransport in its own Transport, to count, delay or drop calls. To keep the wrapper
+// working, jraft packs its outgoing messages into calls of the wrapper's AppendEntries. The wrapped NetworkTransport
+// unpacks them and sends them as usual, so the receiver needs no wrapper.
 
 // findNetwork returns the NetworkTransport that t is, embeds or wraps, or nil if there is none.
 func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {

@@ -1,3 +1,3 @@
-// Package raftbench has the benchmarks of hashicorp/raft for stores. The tests of stores import
-// them, so go mod tidy needs them where this module takes the place of hashicorp/raft.
+// Package raftbench re-exports the store benchmarks of hashicorp/raft. The tests of third-party stores import these
+// benchmarks. Without this package, go mod tidy would fail in a program that replaces hashicorp/raft with this module.
 package raftbench

@@ -1,5 +1,6 @@
-// Package raft is how this module reaches hashicorp/raft. Programs don't import it.
+// Package raft is this module's indirection for importing the original hashicorp/raft. Programs don't import it.
 //
-// A program that replaces hashicorp/raft with this module uses a second replace line to give the original the path of
-// this package. All other programs reach the original through these aliases.
+// Normally the package consists of aliases for the original's names. If a program's go.mod replaces hashicorp/raft with
+// this module, the aliases would refer back to this module. Such a program therefore needs a second replace directive,
+// which replaces this package with the original.
 package raft
