@@ -20,7 +20,7 @@ type job struct {
 	reply chan member.AdminReply // capacity 1
 }
 
-// keptJobs is how many finished jobs are remembered, because their replies may be lost and requested again.
+// keptJobs is how many results of admin requests are cached, because a reply may be lost and the request repeated.
 const keptJobs = 16
 
 // jobOf returns the job with that id, and creates it if necessary. If known is false, the caller must start the job.
@@ -101,9 +101,9 @@ func mapError(err error) error {
 	return fmt.Errorf("%w: %w", is, err)
 }
 
-// busyError is the error from a Java leader that is either changing the membership, or has only just been elected.
-// sofa-jraft does not say which. A newly elected leader of this library would make the caller wait, so the member
-// retries until its caller gives up, as it does while there is no leader.
+// busyError is the "busy" response of a Java leader to an admin request. Either a membership change is in progress, or
+// the leader has only just been elected; sofa-jraft does not say which. The request is retried until the caller gives
+// up, because a newly elected Go leader would also make the caller wait.
 type busyError struct{ error }
 
 // Unwrap returns the wrapped error.

@@ -76,7 +76,7 @@ func codeOf(err error) wire.Code {
 	return wire.Internal
 }
 
-// command is one request of a CliService.
+// command executes one request of CliService, the admin API of sofa-jraft, on the local node.
 type command struct {
 	n *node.Node
 	s node.Status

@@ -28,7 +28,8 @@ type depot struct {
 	store  *snapshot.Files
 	epoch  time.Time
 
-	moving sync.Mutex // held while a snapshot is copied into the depot
+	// moving is held while a snapshot is copied into this staging store.
+	moving sync.Mutex
 
 	mu      sync.Mutex
 	offered map[int64]*offer // by reader id, which is part of the snapshot's URI
@@ -110,7 +111,7 @@ func (w *bounded) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// fetch copies a Java member's snapshot into the depot, unless the depot already has it.
+// fetch downloads a Java member's snapshot into the local staging store, unless it is already there.
 func (d *depot) fetch(meta raft.SnapshotMeta, read source) (raft.SnapshotMeta, error) {
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -147,7 +148,8 @@ func (d *depot) addFile(w snapshot.Writer, name string, read source) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // the snapshot has a link to it, or a copy
+	// The temporary file can be removed, because AddFile hard-links or copies it into the snapshot.
+	defer os.Remove(f.Name())
 	err = errors.Join(copyFile(f, read, name, fetchBytes), f.Close())
 	if err == nil {
 		err = w.AddFile(name, f.Name())
@@ -155,7 +157,8 @@ func (d *depot) addFile(w snapshot.Writer, name string, read source) error {
 	return err
 }
 
-// copyFromMember copies the local member's snapshot into the depot, unless the depot already has it.
+// copyFromMember copies the local member's snapshot into the staging store, from which Java followers download it. It
+// does nothing if the snapshot is already there.
 func (d *depot) copyFromMember(ctx context.Context, t *transport.Registry, meta raft.SnapshotMeta) error {
 	d.moving.Lock()
 	defer d.moving.Unlock()

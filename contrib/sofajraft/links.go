@@ -169,9 +169,9 @@ func (l *link) finish(x *exchange, err error) {
 	r, err := l.receive(x, err)
 	if err != nil {
 		if x.ordered && status.Code(err) == codes.DeadlineExceeded && l.answeredRecently() {
-			// Reconnect, because a member of sofa-jraft that fails on one entry answers no further entries on that
-			// connection. Don't reconnect for lesser problems, such as a slow heartbeat: if sofa-jraft 1.4.0 is
-			// handling entries when a connection closes, it stops receiving for 15 s.
+			// The peer answers other calls, but this AppendEntries has timed out. Reconnect, because once sofa-jraft
+			// has failed on an entry, it answers no further entries on that connection. Avoid reconnecting in other
+			// cases: sofa-jraft 1.4.0 stops receiving for 15 s if a connection closes while it is handling entries.
 			l.reset(x.conn)
 		}
 		l.warn(x, err)
@@ -207,7 +207,8 @@ func (l *link) answeredRecently() bool {
 	return time.Since(l.answeredAt) < l.electionTimeout
 }
 
-// receive waits for the response to x. If err, the result of begin, is not nil, it returns err instead.
+// receive waits for the response to the call x, and decodes it. err is the result of sending the request; if it is not
+// nil, receive just returns it.
 func (l *link) receive(x *exchange, err error) (wire.Message, error) {
 	var b []byte
 	if err == nil {

@@ -148,7 +148,8 @@ func (p *peer) do(op, arg, more string) {
 		_, err = p.n.NewSession(ctx)
 	case "snapshot":
 		_, err = p.n.Snapshot(ctx)
-	case "health": // only in Go; fails unless the member is healthy, with n spare voters
+	// This command fails unless the group is healthy, and can lose exactly n more voters. The Java member lacks it.
+	case "health":
 		if h := p.n.Health(); !h.OK() || int64(h.Spare) != n {
 			err = fmt.Errorf("%+v", h)
 		}
@@ -186,7 +187,7 @@ func (p *peer) manage(ctx context.Context, op, addr string) (err error) {
 	return err
 }
 
-// load adds 1 n times, and returns how often that failed.
+// load submits n commands that each increment the counter, and returns how many of them failed.
 func (p *peer) load(n int64) int64 {
 	var wg sync.WaitGroup
 	var failed atomic.Int64

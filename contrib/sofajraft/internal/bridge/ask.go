@@ -26,7 +26,8 @@ type peer struct {
 	acknowledged raft.LogID // the last entry that the follower has acknowledged
 	installing   raft.LogID // the snapshot of an InstallSnapshot call in progress, or zero
 	failed       raft.LogID // the last snapshot that the follower failed to install
-	fetched      int64      // how many bytes of the snapshot in installing the follower has fetched
+	// fetched is how many bytes the follower has downloaded of the snapshot that it is installing.
+	fetched int64
 }
 
 func (p *peer) acknowledge(id raft.LogID) {
@@ -95,12 +96,12 @@ func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 	}
 }
 
-// askVote asks for a vote or a pre-vote.
+// askVote sends a vote or pre-vote request to a peer.
 //
-// During a leadership transfer, the pre-vote tells voters of this library that the leader wants this member to take
-// over. Voters of sofa-jraft reject a pre-vote while they hear from the leader, but still grant the real vote. So in a
-// transfer, any response with a lower term than the request's counts as a granted pre-vote. Such a response shows that
-// the voter is reachable, which is all that the pre-vote must check.
+// In this library, the target of a leadership transfer starts with a pre-vote, only to check that it can reach the
+// voters. A sofa-jraft voter rejects that pre-vote because it still has a leader, but would grant the real vote. So
+// during a transfer, askVote treats a rejected pre-vote as granted, provided that the voter's term is lower than the
+// request's.
 func (b *Bridge) askVote(c *call, v *message.RequestVote) {
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.RequestVoteResponse)
@@ -163,11 +164,11 @@ func (b *Bridge) askAppend(c *call, a *message.AppendEntries) {
 	b.call(c, Call{Method: wire.AppendEntries, Request: r, Timeout: callTime, Ordered: true})
 }
 
-// askHeartbeat sends a heartbeat. A follower of sofa-jraft commits only up to the previous entry named in the
-// heartbeat, so that is set to the last entry that the follower has acknowledged.
+// askHeartbeat sends a heartbeat. A sofa-jraft follower commits only up to the heartbeat's prevLogIndex, so
+// askHeartbeat sets that to the last entry that the follower has acknowledged.
 //
-// A leader that makes no progress sets h.Blocked, to ask its followers to elect a successor. sofa-jraft has no such
-// flag, but omitting the heartbeat has the same effect.
+// A stuck leader sets h.Blocked to ask its followers to elect a successor. sofa-jraft has no such flag, so askHeartbeat
+// sends nothing instead, which has the same effect.
 func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 	if h.Blocked {
 		return
@@ -183,7 +184,9 @@ func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 			b.deliver(c.to, raft.Term(r.Term), reply)
 			return
 		}
-		if !r.Success { // the follower may have lost its log, which the member will find out by probing
+		// A rejected heartbeat means that the follower may have lost its log. Forget its acknowledgements, so that the
+		// leader probes its log again.
+		if !r.Success {
 			p.acknowledged = raft.LogID{}
 		}
 		reply.Round = h.Round

@@ -71,7 +71,9 @@ type Bridge struct {
 	leadTerm raft.Term
 	leader   raft.PeerID
 	received raft.Index
-	synced   bool // the field received is valid for the current leader
+	// synced is true once an AppendEntries from the current leader, other than a heartbeat, has been delivered to the
+	// local member. Until then, Bridge.received is meaningless.
+	synced bool
 
 	number uint64 // the number of the last call, in either direction
 	served []*incomingCall

@@ -23,21 +23,25 @@ type incomingCall struct {
 	id   uint64
 	from raft.Peer
 	term raft.Term
-	// number is passed to this member with the call. A reply that echoes it belongs to this call.
+	// number identifies this call in the message that is delivered to the local member. The member echoes it, so that
+	// the reply can be matched to the call.
 	number uint64
 	// respond builds a response of the right type for this call, with only these fields set.
 	respond  func(term raft.Term, ok bool, e *wire.Error) wire.Message
 	answered bool
 
 	until time.Duration
-	due   func(*Bridge) // called once the time in the field until has passed
+	// due is the function that runs when the call's deadline expires.
+	due func(*Bridge)
 
-	kind      kind
-	pre       bool       // the call asks for a pre-vote
-	prev      raft.Index // the index before the entries of an append or heartbeat
+	kind kind
+	pre  bool // the call asks for a pre-vote
+	// prev is the prevLogIndex of an AppendEntries call.
+	prev      raft.Index
 	last      raft.Index // the index of the call's last entry, or prev if it has none
 	overtakes bool       // the request arrived out of order, and waits for its predecessor
-	// rejected is set if this member has rejected a heartbeat. It is the last index at which the logs may match.
+	// rejected is nil unless this call is a heartbeat that has failed the local log consistency check. It then points
+	// to the highest index at which the local log may match the leader's.
 	rejected *int64
 	snapshot raft.SnapshotMeta      // the snapshot to install, or zero while it is being fetched
 	body     *message.AppendEntries // the entries that this member has not acknowledged yet
@@ -49,7 +53,8 @@ type kind uint8
 const (
 	other kind = iota
 	vote
-	entries // an AppendEntries with entries, or a probe
+	// entries is an AppendEntries call that is not a heartbeat. It carries entries, or probes where the logs match.
+	entries
 	heartbeat
 	install
 	read
@@ -144,9 +149,9 @@ func (s *incomingCall) identify(server string, term int64) (err error) {
 	return err
 }
 
-// serveVote passes a vote request to this member. sofa-jraft does not mark the requests of a leadership transfer, and
-// grants votes whether or not there is a leader. So serveVote marks every request except a pre-vote as a transfer,
-// which this member may grant even while it has a leader.
+// serveVote delivers a vote request to the local member. While that member has a leader, it grants only votes that are
+// flagged as part of a leadership transfer. sofa-jraft has no such flag, and grants votes whether or not there is a
+// leader. So serveVote sets the flag on every request except pre-votes.
 func (b *Bridge) serveVote(s *incomingCall, r *wire.RequestVoteRequest) error {
 	last, err := wire.ParseLogID(r.LastLogTerm, r.LastLogIndex)
 	if err == nil {
@@ -173,7 +178,8 @@ func (b *Bridge) answerVote(m *raft.Message, r *message.RequestVoteReply) {
 	b.dropAnswered()
 }
 
-// These limits keep a call from exhausting the range of terms. They are the same as in package core.
+// These limits keep a faulty peer from making the term overflow. Beyond the term enoughTerms, one call can raise the
+// term by at most maxTermStep. Package core uses the same values.
 const (
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
@@ -245,21 +251,23 @@ func (b *Bridge) serveAppend(s *incomingCall, r *wire.AppendEntriesRequest) erro
 	return nil
 }
 
-// probe returns the Probe number for the AppendEntries of s. This member echoes the number in a rejection, which shows
-// that the rejection is for s.
+// probe returns the tag for the Probe field of this call's AppendEntries message. If the local member rejects the
+// message, it echoes the tag, so that the rejection can be matched to the call.
 func (s *incomingCall) probe() uint32 { return uint32(s.number) | 1<<31 }
 
 // passAppend delivers a request to this member, and then any out-of-order requests that were waiting for it.
 func (b *Bridge) passAppend(s *incomingCall, body *message.AppendEntries) {
 	if s.kind == heartbeat {
-		// Deliver two messages. The AppendEntries carries the commit index. The Heartbeat makes this member reply
-		// without waiting for the disk.
+		// Translate sofa-jraft's heartbeat into two messages. An empty AppendEntries carries the commit index. A
+		// Heartbeat makes the local member reply at once, without waiting for its disk.
 		b.deliver(s.from.ID, s.term, body)
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Round: s.number, Addr: s.from.Addr})
 		b.repeatInstalls(s.from.ID, s.term)
 		return
 	}
-	if !b.synced { // a joining member learns the leader's address from a heartbeat
+	// Deliver a heartbeat before a new leader's first entries, because a joining member learns the leader's address
+	// from heartbeats.
+	if !b.synced {
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Addr: s.from.Addr})
 	}
 	b.deliver(s.from.ID, s.term, body)
@@ -292,9 +300,10 @@ func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 	b.dropAnswered()
 }
 
-// passRest delivers the entries of s that follow match, the index that this member has acknowledged. If a request's
-// entries begin before the member's log, the member accepts none of them, and expects the leader to continue after
-// match. A Java leader would repeat the same request instead, so the bridge continues for it.
+// passRest delivers the AppendEntries call s to the local member again, without the entries up to index match.
+//
+// If a request begins in the compacted part of the member's log, the member ignores its entries, and asks the leader to
+// continue after match. A Java leader would just repeat the same request, so the bridge trims the request itself.
 func (b *Bridge) passRest(s *incomingCall, match raft.Index) {
 	n := match - s.prev
 	rest := *s.body
@@ -352,8 +361,8 @@ func (b *Bridge) serveRead(s *incomingCall, r *wire.ReadIndexRequest) error {
 	return nil
 }
 
-// answerRead answers a read index request, and all earlier requests from the same follower. Those would get no answer
-// otherwise, because the leader replaces a waiting request with a newer one.
+// answerRead answers a follower's ReadIndex request, and gives the same answer to all of that follower's earlier
+// requests. The leader replies only to a follower's newest request, but sofa-jraft expects a response to each.
 func (b *Bridge) answerRead(m *raft.Message, r *message.ReadIndexReply) {
 	for _, s := range b.served {
 		switch {

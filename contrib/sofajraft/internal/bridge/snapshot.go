@@ -125,7 +125,8 @@ func (b *Bridge) installReturned(c *call, last raft.LogID, response wire.Message
 	}
 }
 
-// FetchedBy reports that a follower has fetched that many more bytes of the snapshot whose last entry is last.
+// FetchedBy records that a follower has downloaded more bytes of a snapshot. The snapshot is identified by its last
+// entry.
 func (b *Bridge) FetchedBy(last raft.LogID, bytes int) {
 	for _, p := range b.peers {
 		if p.installing == last {

@@ -94,7 +94,8 @@ type Response struct {
 	Error   *Error
 }
 
-// InstallSnapshotRequest is answered when the snapshot is installed.
+// InstallSnapshotRequest asks a follower to download and install a snapshot. The follower responds only when it has
+// finished.
 type InstallSnapshotRequest struct {
 	Group, Server, Peer string
 	Term                int64
@@ -151,7 +152,8 @@ type ReadIndexRequest struct {
 	Group, Server string
 	Contexts      [][]byte
 	Peer          string
-	ReadOnly      *int64 // the value 1 allows a lease read
+	// ReadOnly selects how the leader confirms the read. If it is 1, the leader may rely on its lease.
+	ReadOnly *int64
 }
 
 // ReadIndexResponse is the response to a [ReadIndexRequest].
