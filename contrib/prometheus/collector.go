@@ -79,7 +79,8 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	return d
 }
 
-// These metrics have extra labels or are not always exported, so they don't fit into the table values.
+// These are the names of the metrics that have extra labels, or are not always exported. The simpler metrics are listed
+// in the variable values.
 const (
 	logRoom         = "jraft_log_room_bytes"
 	lastBackup      = "jraft_last_backup_timestamp_seconds"
@@ -149,7 +150,7 @@ var values = []struct {
 		func(s *node.Status, _ *node.Metrics) float64 { return float64(s.RefusedRequests) }},
 }
 
-// durations are the histograms.
+// durations lists the latency histograms that are exported for a member.
 var durations = []struct {
 	name, help string
 	histogram  func(*node.Metrics) *node.Histogram
