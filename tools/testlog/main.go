@@ -87,7 +87,8 @@ func filter(in io.Reader, out, results io.Writer) error {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(held)) { // after a timeout or a crash
+	// Print the output of the tests that never finished, because the test binary has timed out or crashed.
+	for _, name := range slices.Sorted(maps.Keys(held)) {
 		fmt.Fprintf(out, "--- UNFINISHED: %s\n%s", name, held[name])
 	}
 	return lines.Err()
