@@ -57,8 +57,8 @@ type Pilot struct {
 	running sync.WaitGroup
 }
 
-// drainsHandle lets package cluster move the votes off drained processes, and move leadership off a process that
-// another process needs to reach but can't.
+// drainsHandle is a hook for package cluster. Through it, the autopilot replaces voters whose processes are being
+// drained. It also transfers leadership if a process needs the leader but can't reach it.
 type drainsHandle = bridge.Drains
 
 // Start runs a member with an autopilot.
@@ -143,8 +143,8 @@ func (p *Pilot) start(ctx context.Context) {
 	}
 }
 
-// Wait returns the member once it runs, or the error that [Start] would have returned. The context
-// of [Launch] and [Pilot.Stop] end the wait for a group.
+// Wait blocks until the member runs and returns it, or returns the error that [Start] would have returned. To stop
+// waiting, cancel the context that was passed to [Launch], or call [Pilot.Stop].
 func (p *Pilot) Wait() (*node.Node, error) {
 	<-p.started
 	return p.node, p.err
@@ -212,17 +212,20 @@ func (p *Pilot) Doing() string {
 	}
 	doing := p.doing.Load()
 	if doing.configuration != 0 && doing.configuration != p.node.Status().Configuration.Index {
-		return outside // doing is about an earlier configuration, so it is out of date
+		// The membership has changed since the autopilot's last decision, so don't report that outdated decision.
+		return outside
 	}
 	return cmp.Or(doing.text+doing.failure, outside)
 }
 
 // activity is what the leader's autopilot has decided in its last round.
 type activity struct {
-	text    string
-	failure string // why the change that text describes has failed; starts with a separator
-	// configuration is the index of the configuration that the text is about. It is 0 while the
-	// autopilot's own change is in progress.
+	text string
+	// failure explains why the membership change has failed. It is appended to the field text, so it starts with a
+	// separator.
+	failure string
+	// configuration is the log index of the configuration on which the autopilot based this decision. It is 0 while the
+	// autopilot is executing a membership change.
 	configuration raft.Index
 }
 
@@ -237,12 +240,12 @@ func (p *Pilot) Stop(ctx context.Context) error {
 	return p.node.Stop(ctx)
 }
 
-// Leave asks the leader to remove this member, and returns when it is out. Call [Pilot.Stop] then.
-// A voter stays until a stable learner can take its vote, so several members may leave at once. If
-// the machine starts again, with or without its data, it joins like a new one.
+// Leave asks the leader to remove this member, and returns once the member has been removed. Call [Pilot.Stop]
+// afterwards. A voter is removed only when a stable learner can replace it, so it is safe for several members to leave
+// at once. If the machine starts again, with or without its data, it joins as a new member.
 //
-// Leave needs seeds, and a leader of a release that has it. If ctx ends first, the member goes on
-// asking until it stops.
+// Leave requires that seeds are configured, and that the leader runs a release that supports Leave. If ctx ends first,
+// the member keeps asking to be removed until it is stopped.
 func (p *Pilot) Leave(ctx context.Context) error {
 	n := p.Node()
 	if p.joiner == nil || n == nil {
@@ -251,8 +254,8 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	}
 	p.joiner.leave()
 	for {
-		// Wait one interval before checking the membership. If this machine has just asked to join, the leader may
-		// still add it.
+		// Wait one interval before checking whether this member has left the group. It may have asked to join just
+		// before, and the leader may still be about to add it.
 		select {
 		case <-time.After(p.watch.Interval):
 		case <-n.Done():
@@ -342,8 +345,9 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 	return err
 }
 
-// look gathers the inputs of the policy. It reads the status before the health, so that IfIndex rejects the planned
-// change if the members change in between.
+// look collects the group state from which the autopilot plans its next membership change. It reads the configuration
+// before the health report. If the membership changes between the two reads, the plan has an outdated configuration
+// index, and node.IfIndex rejects it.
 func (p *Pilot) look() policy.Look {
 	s := p.node.Status()
 	l := policy.Look{ID: s.ID, Term: s.Term, Configuration: s.Configuration}

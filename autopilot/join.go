@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// callPauses is how long a discovery round waits for replies, in units of joiner.pause. It must be short enough for
-	// a leader to contact an empty seed before that seed gives up waiting and bootstraps a second group.
+	// callPauses is the timeout for the calls of one discovery round, as a multiple of the pause between rounds. It
+	// must be short: a seed without data may bootstrap a second group unless the existing leader contacts it in time.
 	callPauses = 2 * discovery.RoundsPerTimeout
 
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
@@ -49,8 +49,8 @@ type joiner struct {
 	orders  atomic.Int32           // the number of waiting calls of Pilot.Bootstrap
 	outside atomic.Pointer[string] // why this machine is not in its group, or nil if it is
 
-	// These fields support moving leadership off a leader that a joining machine can't reach. Only a cluster's
-	// directory group uses that.
+	// These fields serve to transfer leadership when a joining machine can't reach the leader. Only package cluster
+	// uses this feature, for the Raft group that stores its catalog of groups.
 	drains     *drainsHandle
 	missed     atomic.Pointer[raft.Peer] // the leader that another machine has reported as unreachable
 	handedOver time.Time
@@ -131,8 +131,8 @@ func (j *joiner) listen(r discovery.Record) (err error) {
 	return nil
 }
 
-// group returns the group name under which the discovery agent registers with the transport, separately from its
-// member.
+// group returns the group ID under which the discovery agent registers with the transport. It differs from the real
+// group's ID, because the Raft member registers with the same transport.
 func (j *joiner) group() raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("join-%.8x", sha256.Sum256([]byte(j.member.Group))))
 }
@@ -195,8 +195,9 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	j.handOver(ctx)
 }
 
-// handOver requests a leadership transfer if another machine has reported that it can't reach the leader. If this
-// member is a voter, it asks to become the leader, because the other machine has just reached it.
+// handOver requests a leadership transfer if a joining machine has reported that it can't reach the leader. If this
+// member is a voter, it proposes itself as the new leader: the report proves that the joining machine can reach this
+// member.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
 	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
@@ -273,7 +274,8 @@ func (j *joiner) observe() (idle bool, err error) {
 	return j.agent.Idle() && !m.NeedsLeader, err
 }
 
-// round runs one round of the agent. The error lists all that went wrong in it.
+// round runs one discovery round: it calls other machines in parallel, and passes their replies to the discovery agent.
+// The result err joins all errors of the round.
 func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
 	var seeds []string
 	if !idle {
@@ -380,8 +382,8 @@ func (j *joiner) admit(a Applicant) (err error) {
 	return j.o.Admit(a)
 }
 
-// locate passes to the member, as hints, the addresses from which other members have called. It returns the members
-// that answer at an address that differs from the configuration.
+// locate returns the members that have moved: they answer at an address other than the one in the configuration. To
+// find them, it lets the node try the addresses that discovery has learned from their calls.
 func (j *joiner) locate() []raft.Peer {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -39,9 +39,12 @@ type Options struct {
 	SeedName string
 	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// Expect is how many machines bootstrap the group as its initial voters. With 0, this machine only joins. With
-	// [node.BootstrapNever], it bootstraps the group only when [Pilot.Bootstrap] is called. Use that in production:
-	// otherwise seeds that have lost their disks, and reach no machine that knows the group, bootstrap a second group.
+	// Expect is the number of machines that bootstrap the group as its initial voters. If it is 0, this machine only
+	// joins an existing group.
+	//
+	// In production, also set [node.BootstrapNever], so that the group is bootstrapped only when [Pilot.Bootstrap] is
+	// called. Otherwise seeds that have lost their disks bootstrap a second group if they can't reach any machine that
+	// knows the first.
 	Expect int
 	// Admit decides who may bootstrap or join the group, or change its own address; an error rejects the applicant. It
 	// is required with seeds. It is called often and concurrently, on any machine, for callers that the machine does
@@ -59,13 +62,14 @@ type Options struct {
 	DeadAfter time.Duration
 }
 
-// Applicant is a machine that wants to take part, for [Options].Admit to decide on.
+// Applicant describes a machine that asks to bootstrap or join the group, or to change its address. [Options].Admit
+// accepts or rejects it.
 type Applicant struct {
 	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
 	Addr string      // the address that the machine claims to have
-	// Removed is set if the machine claims to have a log but is not a member, which means that the autopilot or an
-	// operator has removed it. Only the leader sets this field, and the leader's decision is final. A member that an
-	// operator has removed stays out even if it is admitted.
+	// Removed is true if the applicant is a former member: it claims to have a log, but is not in the configuration.
+	// The field is set only when Admit is called on the leader, whose decision is final. Admitting the applicant lets
+	// it rejoin if the autopilot removed it, but not if an operator did.
 	Removed bool
 }
 
@@ -85,7 +89,8 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
 	if member.Bootstrap == node.BootstrapNever && (!o.joins() || o.Expect < 0 || o.Expect > o.Voters) {
-		o.Expect = 0 // this member need not bootstrap, so ignore an unusable Expect
+		// With BootstrapNever, an invalid Expect is not an error. Treat it as 0, so that this machine never bootstraps.
+		o.Expect = 0
 	}
 	return o
 }

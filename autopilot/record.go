@@ -54,8 +54,9 @@ func saveRecord(dir string, r discovery.Record) error {
 	return files.SyncDir(dir)
 }
 
-// hasLog reports whether the member has log entries, from before it had an autopilot or from an import. An unreadable
-// log counts as having entries, because node.Start then repairs it or reports the problem.
+// hasLog reports whether the member already has a Raft log, for instance because it ran without an autopilot before, or
+// was imported from a backup. It also returns true if the log is unreadable, so that node.Start gets to repair the log
+// or report the problem.
 func hasLog(o *node.Options) bool {
 	store := o.Store
 	if store == nil {
