@@ -30,21 +30,25 @@ type job struct {
 	phase    func(string)
 	contacts []raft.PeerID // the processes that may know the leader, the likeliest leader first
 
-	// The remaining fields describe the current step.
-	added      bool            // the step has asked the leader to add a learner
-	copying    bool            // the last action found that the new replica is still copying
+	// The remaining fields track the plan step that is being executed.
+	added bool // the step has asked the leader to add a learner
+	// copying is true if the new replica was still catching up when it was last polled.
+	copying    bool
 	reached    balance.CatchUp // the last progress that the new replica reported
 	progressed time.Time
 	// cutOff is true if the new replica was running at its last report, but the leader did not reach it.
 	cutOff bool
 }
 
-// attempt executes a step. If the step fails, attempt removes the learner that it has added.
+// attempt executes one step of the plan. If the step fails after adding a learner to the group, attempt removes that
+// learner again.
 func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.cutOff, j.reached = false, false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
-		return errors.New(err.Error()) // drop the targetError: the copy continues, and its target is not at fault
+		// During an automatic repair, let a slow new replica keep catching up. Strip the error's type (targetError), so
+		// that the caller does not choose another process for the replica.
+		return errors.New(err.Error())
 	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
 		// Remove the learner. If that fails as well, the next plan finds the learner and cleans up.
@@ -90,8 +94,8 @@ func isTemporary(err error) bool {
 	return errors.As(err, new(temporary)) || errors.Is(err, balance.ErrUnsettled)
 }
 
-// inspect returns the group's state, as reported by a leader that a majority has just confirmed and that has no
-// membership change in progress.
+// inspect asks one process for the group's state. It succeeds only if that process is the leader, a majority has just
+// confirmed its leadership, and no membership change is in progress.
 func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
 	if len(j.contacts) == 0 {
 		return nil, balance.ErrNoGroup

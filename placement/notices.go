@@ -71,9 +71,9 @@ var stateSteps = map[string]notice.State{
 	balance.StepResume: notice.Active,
 }
 
-// setState stores the drain state of a process on all processes. If the affected process can store drain records, the
-// write to that process must succeed. Otherwise a write to any other process is enough, because a plan merges the
-// records of all processes.
+// setState marks the process id as active, drained or retired, and sends that record to all processes. If process id is
+// reachable and supports such records, it must store the record itself. Otherwise it is enough that any one process
+// stores it, because planning merges the records of all processes.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
 	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {
@@ -97,8 +97,8 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	return failure
 }
 
-// deleteGroup stores a group's deletion record on all processes. It stores nothing unless enough processes can store
-// the record to stop the group.
+// deleteGroup tells all processes to record that a group is deleted. It first checks that enough of them can do so to
+// leave the group without a quorum, and otherwise changes nothing.
 func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
 	records := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {

@@ -37,9 +37,9 @@ type Cluster struct {
 	Client *http.Client
 	// Parallel is how many groups Run changes at a time. Default 4.
 	Parallel int
-	// Patience is how long a step may go without progress: without an entry that the new replica
-	// applies, or a byte of a snapshot that it receives or restores. Raise it if your state machine
-	// pauses for longer, or the leader's needs longer to save a snapshot. Default 30 s.
+	// Patience is how long a step may go without progress before it fails. A new replica makes progress when it applies
+	// an entry, or receives or restores part of a snapshot. Raise Patience if your state machine can pause for longer,
+	// or takes longer to save a snapshot. The default is 30 s.
 	Patience time.Duration
 
 	repairing //lint:ignore U1000 package bridge reaches it through its method
@@ -91,7 +91,8 @@ type Step struct {
 	Voters int          `json:"voters,omitempty"`
 	// AnyTo allows Run to choose another process if To rejects the replica, or makes no progress with it.
 	AnyTo bool `json:"any_to,omitempty"`
-	// Life is the group's life ID; see [raft.Configuration].
+	// Life is the unique ID that the group got at its bootstrap. It distinguishes the group from a later one with the
+	// same name; see [raft.Configuration].
 	Life uint64 `json:"life,omitempty,string"`
 }
 
@@ -132,13 +133,13 @@ func (s Step) String() string {
 	return fmt.Sprintf("%s: %s", s.Group, s.Kind)
 }
 
-// Skip is a group that a plan has to leave as it is.
+// Skip names a group that a plan can't change, and gives the reason.
 type Skip struct {
 	Group  raft.GroupID `json:"group"`
 	Reason string       `json:"reason"`
 }
 
-// Load is what a process has now, and after the plan.
+// Load is the number of replicas and leaders on a process, before and after the plan is run.
 type Load struct {
 	ID            raft.PeerID `json:"id"`
 	Replicas      int         `json:"replicas"`
@@ -147,10 +148,12 @@ type Load struct {
 	LeadersAfter  int         `json:"leaders_after"`
 }
 
-// Rebalance plans to spread the voters of each group over the zones, and then to give every process
-// the same number of replicas and of leaders, as far as zones and priorities allow. It also cleans
-// up after interrupted moves, refills a process that has lost its disk, and stores the address of
-// one that has moved. It ends the drain of every process in Addrs. All addresses must answer.
+// Rebalance returns a plan that spreads the voters of each group over the zones. As far as zones and priorities allow,
+// the plan also gives every process the same number of replicas and of leaders.
+//
+// In addition, the plan cleans up after interrupted moves, recreates the replicas of a process that has lost its disk,
+// and updates the addresses of processes that have moved. Drained processes in Addrs accept replicas again. Rebalance
+// fails unless all addresses answer.
 func (c Cluster) Rebalance(ctx context.Context) (Plan, error) { return c.rebalance(ctx, true) }
 
 // RebalanceLeaders is like Rebalance, but only transfers leadership. No data is copied.
@@ -193,8 +196,8 @@ func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Retired), nil
 }
 
-// drain plans to empty a process. If the plan has nothing to do, but the survey may have missed a replica, drain adds a
-// confirm step.
+// drain plans to move all replicas off a process. If it finds none, but the processes' reports may be incomplete, the
+// plan gets a single step that verifies that the process is empty.
 func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
 	p := s.processes.Drain(id, state)
 	if len(p.Steps)+len(p.Skipped) == 0 && s.processes.CheckAbsence(id, len(s.unreachable)) != nil {
@@ -254,13 +257,13 @@ func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID)
 	return s.export(p), nil
 }
 
-// DeleteGroup plans to delete a group for good, with the data of all its replicas. It needs no
-// leader, but so many of the voters must answer that the others are no majority. So it does not wait
-// for deliveries, unlike node.Node.DeleteGroup: events that are not delivered yet are lost.
+// DeleteGroup plans to delete a group permanently, with the data of all its replicas. The group needs no leader, but
+// the unreachable voters must not form a majority. Unlike node.Node.DeleteGroup, it does not wait for the group's
+// pending events to be delivered, so they are lost.
 //
-// All processes store that the group is deleted. A replica that has missed it deletes itself when
-// it reaches one of its voters again, or else the next drain or rebalance deletes it. The name may
-// be used again. If the group is deleted already, the plan has what is left to do.
+// All processes record the deletion. A replica that misses it deletes itself when it next reaches one of the group's
+// voters, or else is deleted by the next drain or rebalance. The name may be used again. If the group is already
+// deleted, the plan contains only the remaining cleanup.
 func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) {
 	if err := g.Validate(); err != nil {
 		return Plan{}, fmt.Errorf("placement: %w", err)

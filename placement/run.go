@@ -60,7 +60,9 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 			ofGroups = append(ofGroups, step)
 		}
 	}
-	s.publish(ctx) // a process that fails to store old notices gets them from the next run
+	// Send every process the records of deleted groups and drained processes that it lacks. Ignore failures, because
+	// the next Run sends the records again.
+	s.publish(ctx)
 	jobs, targets := s.jobs(ofGroups), newTargets(plan.Loads)
 	forEach(len(jobs), cmp.Or(c.Parallel, 4), func(i int) {
 		j := jobs[i]
@@ -118,8 +120,8 @@ func (t *tally) note(p Progress) {
 	defer t.mu.Unlock()
 	switch {
 	case p.Err != nil:
-		// An immediate rejection by the target does not count towards maxFailures: it costs no time, and must not stop
-		// the moves to other processes.
+		// Run gives up after maxFailures consecutive failures. Don't count a failure if the destination has rejected
+		// the replica immediately: that costs no time, and must not stop the moves to other processes.
 		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}

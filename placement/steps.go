@@ -13,7 +13,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// advance takes the next action of a step, and reports whether that was the last.
+// advance performs the next action that the plan step s requires, such as adding or promoting a learner. It reports
+// whether the step is complete.
 func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	if s.Kind == balance.StepPurge {
 		return true, j.purge(ctx, s.From, s.Life)
@@ -53,12 +54,12 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	return false, fmt.Errorf("unknown kind of step %q", s.Kind)
 }
 
-// move adds the target as a learner, lets it catch up, swaps it for the source in one joint change,
-// and deletes the source's data.
+// move performs the next action of moving a replica between two processes. The actions are: add the target as a
+// learner, let it catch up, swap it for the source in one joint change, and delete the source's data.
 //
-// Two rules make concurrent and delayed requests safe. First, a change carries the index of the configuration on which
-// it was decided, and fails on any other. Second, a replica gets a vote only after it has stored that configuration,
-// and from then on it rejects every deletion that was decided on an earlier configuration.
+// Two rules make concurrent and delayed requests safe. First, each membership change names the configuration index that
+// it is based on, and fails if the configuration has changed. Second, a replica is promoted only after it has stored
+// that configuration. From then on, it rejects any request to delete its data that is based on an older configuration.
 func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if !g.Has(from) && g.Has(to) {
 		return true, j.delete(ctx, g, from)
@@ -79,7 +80,8 @@ func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) 
 	return false, j.change(ctx, g, swap)
 }
 
-// add is a move without a source.
+// add performs the next action of adding a voter: it adds a learner, lets it catch up, and promotes it. It returns true
+// once the voter is added, or the group has enough voters.
 func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters int) (bool, error) {
 	if g.Has(to) || len(g.Voters()) >= voters {
 		return true, nil
@@ -148,7 +150,8 @@ func (j *job) change(ctx context.Context, g *balance.Group, edits url.Values) er
 	return j.post(ctx, g.Leader, "members", edits, &struct{}{})
 }
 
-// basis returns the query parameters that identify the configuration on which a request to a process was decided.
+// basis returns query parameters that tell a process which version of the group's configuration a request is based on,
+// so that it can reject an outdated request.
 func basis(g *balance.Group, id raft.PeerID) url.Values {
 	return url.Values{"id": {string(id)}, "life": {fmt.Sprint(g.Life)},
 		"term": {fmt.Sprint(g.Term)}, "index": {fmt.Sprint(g.Index)}}
@@ -206,7 +209,8 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 	return false
 }
 
-// delete deletes a replica, unless it is a member again. The data on a process that is down is left for a later plan.
+// delete deletes the group's data on the process id, unless that process is a member of the group. If the process is
+// down, its data is left for a later plan.
 func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) error {
 	if _, member := g.Member(id); member || j.processes[id] == nil || !j.processes[id].Managed {
 		return nil
@@ -219,9 +223,10 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
-// purge deletes a replica of a deleted group. Storing the deletion record normally deletes the replica, but not if the
-// process runs an earlier release, or the replica has no life ID yet. The request presents the deletion as a
-// configuration without members that is newer than any other.
+// purge deletes a deleted group's leftover replica from a process. A process normally does that itself when it learns
+// of the deletion. But it can't if it runs an earlier release, or if the replica does not know its group's unique ID
+// (life) yet. So purge sends an ordinary request to delete a former member's data, with the highest possible term and
+// index.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")

@@ -36,8 +36,9 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board   // the merged deletion and drain records of all processes
-	repair      *bridge.Repair // nil unless package cluster is the caller
+	notices     notice.Board // the merged deletion and drain records of all processes
+	// repair is set if package cluster is running the plan as an automatic repair. Otherwise it is nil.
+	repair *bridge.Repair
 }
 
 func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }

@@ -20,7 +20,8 @@ func (t targetError) Unwrap() error { return t.error }
 
 func blamesTarget(err error) bool { return errors.As(err, new(targetError)) }
 
-// targets holds what the jobs of a run have learned about the processes that receive replicas.
+// targets tracks the load and the responsiveness of the processes to which replicas are moved. All groups in one call
+// of Run share it.
 type targets struct {
 	mu       sync.Mutex
 	replicas map[raft.PeerID]int       // each process's expected number of replicas after the run
@@ -62,7 +63,8 @@ func (t *targets) hasStalled(id raft.PeerID) bool {
 	return slices.Contains(t.stalled, id)
 }
 
-// giveUp corrects the expected replica counts after a step has failed: the replica stays on the step's source.
+// giveUp corrects the expected number of replicas per process after a move has failed: the replica stays on s.From, and
+// does not reach s.To.
 func (t *targets) giveUp(s Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,13 +72,14 @@ func (t *targets) giveUp(s Step) {
 	t.replicas[s.To]--
 }
 
-// run executes the job's first step. If the step allows any target, run replaces targets that fail, and updates the
-// step to the last target that it tried.
+// run executes the group's next plan step. If the step has AnyTo set and its destination fails, run retries with other
+// processes. It leaves the last one tried in the step's field To.
 func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	var tried []raft.PeerID
 	if s.AnyTo && j.targets.hasStalled(s.To) {
-		j.redirect(ctx, tried) // don't wait again for a target on which another step has timed out
+		// An earlier step has timed out on this destination, so try to choose another process right away.
+		j.redirect(ctx, tried)
 	}
 	for {
 		err := j.attempt(ctx, *s)
