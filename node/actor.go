@@ -10,10 +10,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is a state machine that does background work of its own.
+// actor is a state machine of package typed that also runs background work, such as timers and the delivery of events.
 type actor = bridge.Actor[*Node]
 
-// started tells an actor that its member is running.
+// started notifies the state machine that the member is running, if the state machine has background work.
 func (n *Node) started() {
 	if n.actor != nil {
 		n.actor.Started()
@@ -38,8 +38,9 @@ func (m actorsMember) Now() time.Time                 { return m.node.replica.En
 func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
 func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
 
-// maxOwnCommands limits the commands in flight that the state machines of a Host have proposed themselves. So even if
-// the alarms of thousands of groups are due at once, a client's command waits behind at most this many alarm commands.
+// maxOwnCommands limits, per Host, the in-flight commands that state machines propose on their own, such as for timers
+// (typed.Alarm). If the timers of thousands of groups fire at once, a client's command waits behind at most this many
+// of their commands.
 const maxOwnCommands = 128
 
 func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
@@ -52,7 +53,8 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	// Release the slot early if the command is slow, so that a group that hangs does not block the others.
+	// Release the semaphore when the command completes, or after a short timeout. All groups share the semaphore, so a
+	// stuck group must not hold it.
 	free := sync.OnceFunc(func() { <-h.ownCommands })
 	late := time.AfterFunc(m.ElectionTimeout()/10, free)
 	return func() {

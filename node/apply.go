@@ -75,7 +75,8 @@ func (n *Node) notApplied(cause error) (Result, error) {
 // collect applies the options of a call.
 func collect[T any, F ~func(*T)](opts []F) (T, error) {
 	if len(opts) == 0 {
-		return *new(T), nil // avoids the allocation of o below
+		// Return early, so that a call without options does not allocate.
+		return *new(T), nil
 	}
 	var o T
 	for i, option := range opts {

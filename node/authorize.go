@@ -13,13 +13,17 @@ import (
 // Action is a request from one member to another that needs authorization. Ordinary Raft messages are not actions.
 type Action string
 
-// The actions. Restoring a backup is not one of them: it travels through the log like commands, and
-// only voters may do it.
+// These are the actions that [Options].Authorize decides on. Restoring a backup is not among them, because a restore is
+// replicated through the log like commands. Only voters may restore a backup.
 const (
-	ActionChangePeers  Action = "change-peers"        // ChangePeers was called on the other member
-	ActionTransfer     Action = "transfer-leadership" // TransferLeadership was called there
-	ActionReadSnapshot Action = "read-snapshot"       // the other member installs this one's snapshot
-	ActionDeleteGroup  Action = "delete-group"        // the group was deleted there
+	// ActionChangePeers is a call of [Node.ChangePeers] that a peer has forwarded to this member.
+	ActionChangePeers Action = "change-peers"
+	// ActionTransfer is a call of [Node.TransferLeadership] that a peer has forwarded to this member.
+	ActionTransfer Action = "transfer-leadership"
+	// ActionReadSnapshot is a peer's request to download this member's snapshot.
+	ActionReadSnapshot Action = "read-snapshot"
+	// ActionDeleteGroup is a request from a peer on which the group was deleted, to delete it on this member too.
+	ActionDeleteGroup Action = "delete-group"
 )
 
 var actions = [...]Action{
@@ -30,23 +34,27 @@ var actions = [...]Action{
 // Standing is a peer's membership status in the group, as seen by the member that receives its request.
 type Standing uint8
 
-// The standings that a peer can have.
+// These values say whether, and in which role, a requesting peer belongs to the group.
 const (
 	NonMember Standing = iota // not a member: never added, or removed
-	Joining                   // being added as a voter
-	Learning                  // a learner
-	Voting                    // a voter
+	// Joining means that the peer is catching up with the log, in order to be added as a voter.
+	Joining
+	// Learning means that the peer is a learner.
+	Learning
+	// Voting means that the peer is a voter.
+	Voting
 )
 
-// String returns the standing in lower case.
+// String returns "non-member", "joining", "learner" or "voter".
 func (s Standing) String() string {
 	return [...]string{"non-member", "joining", "learner", "voter"}[min(int(s), int(Voting))]
 }
 
 // Request is a request of another member, for [Options].Authorize to decide on.
 type Request struct {
-	From     raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
-	Standing Standing    // the standing of From
+	From raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
+	// Standing is the requesting peer's membership status in the group.
+	Standing Standing
 	Action   Action
 }
 
@@ -111,7 +119,7 @@ type refusals struct {
 	seen  []Request
 }
 
-// maxRefusals limits the distinct requests that are remembered, and so the number of log lines.
+// maxRefusals is how many distinct unauthorized requests a member remembers and logs. Further ones are only counted.
 const maxRefusals = 16
 
 func (f *refusals) note(log func(), r Request) {

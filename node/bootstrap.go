@@ -17,7 +17,8 @@ const (
 	// If all voters are up, it is enough that one of them has this mode. To bootstrap while some voters are down, a
 	// majority must have this mode.
 	BootstrapIfEmpty
-	// BootstrapNever makes a member without a log wait for a leader. Options.Peers only says which peers to expect, and
-	// where. The member's vote helps another member to bootstrap the group only if all voters vote for that member.
+	// BootstrapNever makes a member without a log wait for a leader, instead of creating the group. It uses
+	// Options.Peers only to learn its peers and their addresses. If another member bootstraps the group, this member's
+	// vote counts only if the election is unanimous.
 	BootstrapNever
 )

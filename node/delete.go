@@ -39,8 +39,8 @@ func (n *Node) DeleteGroup(ctx context.Context) error {
 	return n.replica.DeleteGroup(ctx)
 }
 
-// awaitDeliveries waits until the events of package typed in this member's group are delivered. It fails if that takes
-// longer than bridge.DeletionPatience.
+// awaitDeliveries waits until the state machine's pending outgoing events (see typed.Feed) have been delivered, so that
+// deleting the group does not lose them. It times out after bridge.DeletionPatience.
 func (n *Node) awaitDeliveries(ctx context.Context) error {
 	m := bridge.Find[bridge.Delivering](n.opts.StateMachine)
 	if m == nil || !m.MayDeliver() || n.replica.Deleted() {

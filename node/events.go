@@ -26,8 +26,8 @@ type EventKind string
 
 // The kinds of events.
 const (
-	// EventInitial is the first event of every reader, unless the member has ended. Nothing has
-	// happened: Status is the state from which the next events start.
+	// EventInitial is the first event that [Node.Events] yields, unless the member has stopped or failed. It reports no
+	// change, and only carries the current Status.
 	EventInitial EventKind = "initial"
 	// EventLeadership reports that the role, the term or the leader has changed.
 	EventLeadership EventKind = "leadership"

@@ -8,12 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Health is a leader's assessment of its whole group, or any other member's assessment of itself and its connections.
-// The admin API, raftctl and the metrics all show it. It is based on observed progress: a healthy member answers on
-// every stream, keeps up with the log, and applies it. A fault takes two election timeouts to show if the member is
-// silent, and about five if it is stalled.
+// Health is the result of a member's health check. A leader assesses its whole group; any other member assesses only
+// itself and its connections. The admin API, raftctl and the metrics all show this result.
 //
-// Any one member may be stopped if the Health of all members is OK, and the leader's Spare is at least 1.
+// A member is healthy if it answers on every transport stream, keeps up with the log, and applies it. A silent member
+// is reported after two election timeouts, and a stalled member after about five.
+//
+// It is safe to stop any one member if all members report OK, and the leader's Spare field is at least 1.
 type Health struct {
 	// Leads is set if this member is the leader. Otherwise CanCommit, Spare and Unconfirmed are zero.
 	Leads bool
@@ -21,18 +22,19 @@ type Health struct {
 	// while entries take five election timeouts or more to commit, while a witness leads, or while the witness's log is
 	// at its size limit.
 	CanCommit bool
-	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
+	// Spare is the group's remaining fault tolerance: how many more voters can fail, in the worst case, without the
+	// loss of a healthy majority.
 	Spare int
 	// Unconfirmed lists the members that have no problem, but have not yet been observed to work, as in the first
 	// moments after an election or a restart. They don't count for Spare.
 	Unconfirmed []raft.PeerID
-	// Problems should be solved, or waited out, before a member is stopped.
+	// Problems lists the faults that were found. Don't stop a member until they are fixed or have passed.
 	Problems []Finding
 	// Warnings describe conditions, such as a wrong clock, that don't make it unsafe to stop a member.
 	Warnings []Finding
 }
 
-// OK reports whether there is no problem, and no member is unconfirmed.
+// OK reports whether no problem was found, and no member's health is still unknown (see the field Unconfirmed).
 func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) == 0 }
 
 // Finding is one problem or warning in a [Health].

@@ -29,7 +29,8 @@ type Host struct {
 	calls       *bridge.Calls // counts the typed commands and queries of all members
 }
 
-// adminHandle lets package admin store drain and deletion records in the Host that embeds it.
+// adminHandle is embedded in Host to give package admin access to internals. Package admin uses it to record on disk
+// that a process is drained, or that a group is deleted.
 type adminHandle = notice.Handle
 
 // NewHost opens the data directory, and starts no group: see [Host.Stored] and [Host.Start].
@@ -58,12 +59,12 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 // ID returns HostOptions.ID.
 func (h *Host) ID() raft.PeerID { return h.opts.ID }
 
-// Stop ends all members as [Node.Stop] does, and closes the directory. The leaders among them hand
-// leadership over at the same time, which takes at most one election timeout. It leaves
-// HostOptions.Transport open, and may be called more than once.
+// Stop stops all members as [Node.Stop] does, and closes the data directory. Members that lead first transfer their
+// leadership, in parallel, which takes at most one election timeout. Stop leaves HostOptions.Transport open, and may be
+// called more than once.
 //
-// If ctx ends before all state machines have returned, Stop returns an error and the rest continues
-// in the background. The directory stays locked until then.
+// If ctx ends before all state machines have returned, Stop returns an error, and the shutdown continues in the
+// background. The data directory stays locked until the shutdown is complete.
 func (h *Host) Stop(ctx context.Context) error { return h.runtime.Stop(ctx) }
 
 // Done returns a channel that is closed when the Host has ended, after Stop or a failure, and every

@@ -29,12 +29,12 @@ type HostOptions struct {
 	// These timeouts apply to all groups. They have the same meanings and defaults as in [Options].
 	ElectionTimeout, HeartbeatInterval, SuspicionTimeout time.Duration
 
-	// MaxPendingBytes limits the pending commands of all groups together, as Options.MaxPendingBytes does for each. A
-	// group may take more only if its current share does not exceed what would remain free, so a stuck group leaves
-	// capacity for the others. At least 64 KiB, default 128 MiB.
+	// MaxPendingBytes limits the total size of the pending commands of all groups; Options.MaxPendingBytes is the limit
+	// per group. A stuck group can't use up this budget: a group's command is rejected if the group already uses more
+	// bytes than would remain free. At least 64 KiB, default 128 MiB.
 	MaxPendingBytes int64
-	// SnapshotBytesPerSecond limits how fast all groups together send snapshots, and receive them.
-	// Zero and negative values are as for BytesPerSecond of [SnapshotPolicy], which limits each group.
+	// SnapshotBytesPerSecond limits the total rate at which the Host sends and receives snapshots. Zero and negative
+	// values mean the same as in the per-group limit, [SnapshotPolicy].BytesPerSecond.
 	SnapshotBytesPerSecond int64
 	// MaxGroups is how many groups Dir may hold. Beyond that, [Host.Start] refuses new ones with
 	// [ErrTooManyGroups]. At most 65,536, default 16,384.

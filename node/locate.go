@@ -2,12 +2,12 @@ package node
 
 import "github.com/jraft-go/jraft/raft"
 
-// Locate gives this member hints about the current addresses of the members, itself included, for instance from a
-// service registry or from package autopilot. The list replaces the previous hints. While this member can't reach a
-// peer, it also tries the hinted address, and uses it once the peer has answered there. So a group recovers even after
-// a majority has changed its addresses.
+// Locate gives this member hints about the current addresses of all members, itself included. They may come from a
+// service registry or from package autopilot, and replace the previous hints. If a peer is unreachable, this member
+// tries the hinted address, and switches to it once the peer answers there. So a group recovers even after a majority
+// has changed its addresses.
 //
-// Locate does not wait. It returns the members that are already known to answer at an address that differs from the
-// configuration, with their new addresses. Store the new addresses soon, with [SetAddr]. Until then, a copy of such a
-// member's data directory can still vote from the old address.
+// Locate does not block. It returns the members that have already answered at a new address, with that address. Write
+// these addresses to the configuration soon, with [SetAddr]. Until then, a process that runs at the old address, on a
+// copy of the moved member's data directory, can still vote.
 func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) { return n.replica.Locate(hints) }

@@ -24,8 +24,9 @@ type Metrics struct {
 	// Snapshot measures the snapshots that this member took. Installed snapshots don't count.
 	Snapshot Histogram
 
-	Elections     uint64 // elections in which this member was a candidate
-	LeaderChanges uint64 // the terms in which this member has known a leader, itself included
+	Elections uint64 // elections in which this member was a candidate
+	// LeaderChanges counts the terms in which this member has known a leader, or has been the leader.
+	LeaderChanges uint64
 	AppliedBytes  uint64 // size of the entries that were applied
 	// FailedCommands counts the commands of callers on this member that ended with an error, by
 	// cause: "busy", "disk-full", "too-large", "not-leader" (with [NoForward]), "no-leader",
@@ -42,8 +43,9 @@ type Metrics struct {
 	// Commands and Queries have an entry for each name that an application of package typed has registered. They are nil
 	// for a member of a [Host], which counts the calls of all its members together.
 	Commands, Queries map[string]CallMetrics
-	// Undelivered counts the events that wait for a delivery of a typed.Feed, once for each delivery. Every member of a
-	// group reports this count, and a Host reports the sum over its members.
+	// Undelivered is the backlog of typed.Feed events that have not been delivered yet. An event counts once for each
+	// consumer, registered with Deliver, that still lacks it. Every member of a group reports the backlog, and a Host
+	// reports the sum over its members.
 	Undelivered uint64
 
 	// LastBackup is when a good backup was last reported to this member, as "raftctl backup --keep" does. It is zero if

@@ -8,15 +8,15 @@ import (
 
 // CallMetrics counts the calls of one command or query of package typed.
 type CallMetrics struct {
-	// Calls counts the commands that this member has applied, also when it replayed its log, or the queries that it has
-	// run. A retry that is recognized by its idempotency key or its session does not count.
+	// Calls counts how often this member has run the command or query, including during log replay. A retry that is
+	// deduplicated by its idempotency key or its session does not count.
 	Calls uint64
 	// Refusals counts the calls in which the method returned an error.
 	Refusals uint64
-	// Panics counts the queries that panicked, or the commands that panicked in their trial run on this member. Such a
-	// command is never applied, and is not in Calls.
+	// Panics counts the calls that panicked on this member. For a command, these are panics in the dry run before it is
+	// proposed. Such a command is never applied, and is not counted in Calls.
 	Panics uint64
-	// Time is the total time that the calls have spent running on the state. It includes neither waiting nor
+	// Time is the total time spent in the method that implements the command or query. It excludes queueing and
 	// replication.
 	Time time.Duration
 }
@@ -39,7 +39,9 @@ func (m *Metrics) addCalls(calls *bridge.Calls) {
 			*byName = map[string]CallMetrics{}
 		}
 		sum := (*byName)[method.Name]
-		sum.Refusals += c.Refusals.Load() // load Refusals first, so that it never exceeds Calls
+		// The counters are updated concurrently. Read the failed calls (Refusals) before the total (Calls), so that the
+		// result never shows more failures than calls.
+		sum.Refusals += c.Refusals.Load()
 		sum.Panics += c.Panics.Load()
 		sum.Calls += c.Calls.Load()
 		sum.Time += time.Duration(c.Nanoseconds.Load())

@@ -16,11 +16,14 @@ type Node struct {
 	replica *replica.Replica
 	host    *Host // nil for a standalone member, which the function Start creates
 	opts    Options
-	actor   actor // nil unless the state machine is an actor
+	// actor is the state machine's interface for background work, such as timers. It is nil if there is none.
+	actor actor
 
 	translated atomic.Pointer[translation] // the cache of statusOf
 	refused    refusals
-	calls      bridge.Calls // empty for a member of a Host
+	// calls counts the commands and queries of package typed. It is unused in a Host, whose members share the Host's
+	// counters.
+	calls bridge.Calls
 }
 
 // newNode returns a Node around the replica that create returns. The member is not running yet.

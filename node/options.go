@@ -51,9 +51,11 @@ type Options struct {
 	// It must be the same on all of Peers. Set it above the index of a backup that the new group will
 	// get, so that [Node.Restore] need not pad the log. Default: 1.
 	FirstIndex raft.Index
-	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it has no data.
-	// Package autopilot sets it. By default the member follows the first leader that addresses it by its ID, even a
-	// leader of another deployment that used the same address before.
+	// Origin, if set, restricts which group a member without data may join. It must equal the group's
+	// [raft.Configuration].Origin, a checksum of its initial configuration. Package autopilot sets it.
+	//
+	// By default the member follows the first leader that contacts it under its ID. That leader could belong to another
+	// deployment, which used this member's address before.
 	Origin uint32
 
 	// StateMachine applies the commands. Don't share it between members.
@@ -129,13 +131,13 @@ type Options struct {
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.
 	Authorize func(Request) error
-	// StrictMembership makes a member that has data reject a peer that it does not know as a voter, unless a known
-	// voter confirms that peer. By default it accepts such a peer once the known voters have failed to answer for four
-	// election timeouts.
+	// StrictMembership controls how a member with data treats a candidate or leader that is not a voter in its
+	// configuration. The member asks the voters that it knows to confirm the peer. By default, it accepts the peer
+	// anyway if they don't answer for four election timeouts. With StrictMembership it keeps rejecting the peer.
 	//
-	// Set it if a machine outside the group could hold a certificate of the cluster, and lie. The price is that a
-	// majority may stay without a leader: a voter that has missed a change of the voters has to be restarted with the
-	// current voters in Peers. See docs/SECURITY.md.
+	// Set it if an untrusted machine outside the group could hold a certificate of the cluster. The price is
+	// availability: if a voter has missed a membership change, a majority may stay without a leader until that voter is
+	// restarted with the current voters in Peers. See docs/SECURITY.md.
 	StrictMembership bool
 	// Logger receives events such as a change of role at level Info, degraded service at level Warn,
 	// and whatever needs an operator at level Error. Default: warnings and errors go to
@@ -147,8 +149,8 @@ const (
 	minElectionTimeout  = 10 * time.Millisecond
 	defaultGroup        = raft.GroupID("default")
 	defaultCommandBytes = 4 << 20
-	// usualPause is how long schedulers and garbage collectors may stop a healthy process. It does
-	// not shrink with the heartbeat interval.
+	// usualPause is how long the scheduler or the garbage collector may pause a healthy process. The default
+	// SuspicionTimeout is at least this long, however short the heartbeat interval is.
 	usualPause = 300 * time.Millisecond
 )
 

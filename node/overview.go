@@ -21,18 +21,21 @@ type HostStatus struct {
 	Drained, Retired bool
 
 	// Each group of the Host is counted in exactly one of Running, Failed and Unstarted.
-	Running   int
-	Failed    int // see [Node.Err]
-	Unstarted int // stored, but not started, or stopped since
+	Running int
+	// Failed counts the groups whose member on this Host has failed, see [Node.Err].
+	Failed int
+	// Unstarted counts the groups that are on disk, but have not been started or have been stopped.
+	Unstarted int
 
 	// Leading, Leaderless and Sleeping count subsets of the running groups.
-	Leading    int
-	Leaderless int // this member knows no leader
+	Leading int
+	// Leaderless counts the groups whose member on this Host knows no leader.
+	Leaderless int
 	Sleeping   int
 
 	PendingBytes int64 // the sum over all groups, see [Status]
 	PendingReads int
-	// Lag is for how long the oldest unfinished work of the Host has waited for the CPU or the disk.
+	// Lag measures overload: it is how long the Host's oldest unfinished task has been waiting for the CPU or the disk.
 	Lag time.Duration
 	// LogBytes is the size of the shared log. LiveLogBytes is the size of the entries in it that groups still need.
 	LogBytes, LiveLogBytes int64

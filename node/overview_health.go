@@ -13,12 +13,18 @@ type GroupState string
 
 // The states of a group, as one of its members sees it.
 const (
-	GroupOK          GroupState = health.OK
-	GroupUnconfirmed GroupState = health.Unconfirmed // a member was not seen to work yet
-	GroupRemoved     GroupState = health.Removed     // this member no longer belongs to it
-	GroupDegraded    GroupState = health.Degraded    // it has a problem, and still commits
-	GroupUnstarted   GroupState = health.Unstarted   // this member is stored, and does not run
-	GroupUnavailable GroupState = health.Unavailable // commands on this member get no result
+	GroupOK GroupState = health.OK
+	// GroupUnconfirmed means that no problem is known, but some member has not yet been observed to work, as just after
+	// an election or a restart.
+	GroupUnconfirmed GroupState = health.Unconfirmed
+	// GroupRemoved means that this member was removed from the group.
+	GroupRemoved GroupState = health.Removed
+	// GroupDegraded means that the group has a problem, but still commits.
+	GroupDegraded GroupState = health.Degraded
+	// GroupUnstarted means that this member's data is on disk, but the member is not running.
+	GroupUnstarted GroupState = health.Unstarted
+	// GroupUnavailable means that commands which are submitted to this member can't complete.
+	GroupUnavailable GroupState = health.Unavailable
 )
 
 // State summarizes the health in one word.
@@ -38,25 +44,29 @@ func (h Health) State() GroupState {
 //
 // Any one process may be stopped if the HostHealth of all processes is OK, and none of them has a Spare of 0.
 type HostHealth struct {
-	// CanCommit is set if no group is unavailable or unstarted here, and all groups that this Host leads can commit.
+	// CanCommit is set if all groups on this Host are running and available, and those that the Host leads can commit
+	// entries.
 	CanCommit bool
 	// Spare is the lowest [Health].Spare of the groups that this Host leads, or -1 if it leads none.
 	Spare int
-	// Ready is set if the Host runs, and has fresh state in at least half of its groups. It does not require all
-	// groups, or one broken group would make a load balancer drop every process.
+	// Ready is meant for readiness probes. It is set if the Host is running, and at least half of its replicas are up
+	// to date. If it required all replicas, one broken group would make a load balancer drop every process.
 	Ready bool
-	// Groups counts the groups in each state. All keys are always there.
+	// Groups counts the groups in each state. Every state is in the map, even if its count is 0.
 	Groups map[GroupState]int
-	// Problems and Warnings have one item for each member and kind, the worst first.
+	// Problems and Warnings list the findings of all groups, the most severe first. Findings with the same Member and
+	// Kind are merged into one item.
 	Problems, Warnings []HostFinding
 }
 
-// OK reports whether there is no problem, and no member of any group is unconfirmed.
+// OK reports whether the Host's groups can commit, no problem was found, and no member's health is still unknown (see
+// [GroupUnconfirmed]).
 func (h HostHealth) OK() bool {
 	return h.CanCommit && len(h.Problems) == 0 && h.Groups[GroupUnconfirmed] == 0
 }
 
-// HostFinding is a problem or a warning that several groups may share. Its text comes from the first group in Examples.
+// HostFinding is a health problem or warning, merged across all groups of a Host that report it. Its Text describes the
+// first of the affected groups that the field Examples lists.
 type HostFinding struct {
 	Finding
 	Groups   int            // the number of affected groups

@@ -87,9 +87,10 @@ func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 	return n.replica.WaitApplied(ctx, i)
 }
 
-// Query calls f when the local state machine may be read (see [Node.Read]), and returns f's result. The state machine
-// may apply commands while f runs, so f must hold whatever lock protects its state. [Node.Restore] on this member does
-// not start its trial restore while f runs.
+// Query waits until the local state machine may be read (see [Node.Read]), calls f, and returns f's result. Commands
+// may be applied while f runs, so f must hold whatever lock protects the state.
+//
+// [Node.Restore] tests a backup by loading it into the local state machine. That test does not start while f runs.
 func Query[T any](
 	ctx context.Context, n *Node, f func() (T, error), opts ...ReadOption,
 ) (T, error) {

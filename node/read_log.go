@@ -8,18 +8,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ReadLog returns the committed commands from an index on, in order, up to the last one that this member has applied at
-// the call. Call [Node.Read] first to include all that the group has acknowledged. The sequence ends after an error.
-// The caller owns the entries' data.
+// ReadLog yields the committed commands in order, from the given index up to this member's applied index at the time of
+// the call. Call [Node.Read] first to include every acknowledged command. The sequence ends after an error. The caller
+// owns the entries' data.
 //
 // These are the commands that the state machine was given: a command of a session comes once, however often it was
 // retried, and the library's own entries leave gaps in the indexes. Only Time may differ from what the state machine
 // saw. It is the timestamp that the leader wrote, so it can decrease when the leader changes.
 //
-// The error wraps [raft.ErrCompacted] where commands no longer tell how the state changed:
+// The error wraps [raft.ErrCompacted] if the log can't provide the next change of the state:
 //
-//   - The next entry has left the log. Readers don't hold it back; see [Options].Snapshot.
-//   - [Node.Restore] has replaced the state there.
+//   - The next entry was compacted. Readers don't delay compaction; see [Options].Snapshot.
+//   - [Node.Restore] has replaced the state at that index.
 //   - The next entry belongs to a session or a restore, and this member can't tell whether it took
 //     effect: it has started from a later snapshot, or seen more than 65,536 retries since.
 //

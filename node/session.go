@@ -24,8 +24,10 @@ type Session struct {
 
 	mu      sync.Mutex
 	numbers member.Numbers
-	room    chan struct{} // closed when more commands may be in flight; nil if nobody waits
-	closed  bool
+	// room wakes the callers that are blocked by the session's limit on commands in flight. It is closed and set to nil
+	// when there is capacity again.
+	room   chan struct{}
+	closed bool
 }
 
 // Once makes sure that a command is applied once, however often and on whatever member it is
@@ -105,7 +107,8 @@ func (s *Session) apply(ctx context.Context, cmd []byte, version uint32) (Result
 	return s.node.counted(s.node.replica.Apply(ctx, cmd, o, member.Attempts{All: true}))
 }
 
-// begin returns the number of the next command. It blocks while the oldest unanswered command is too far behind.
+// begin assigns the next sequence number to a command. It blocks while that number would be too far ahead of the oldest
+// unanswered command, which limits how many results the group must remember.
 func (s *Session) begin(ctx context.Context) (number, answered uint64, err error) {
 	for {
 		s.mu.Lock()
@@ -129,7 +132,8 @@ func (s *Session) begin(ctx context.Context) (number, answered uint64, err error
 	}
 }
 
-// end notes that a command won't be repeated.
+// end records that the command with this sequence number won't be retried. If that makes room for more commands in
+// flight, it wakes the blocked callers.
 func (s *Session) end(number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

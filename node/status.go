@@ -11,7 +11,8 @@ import (
 // Role is the part that a member currently plays in its group (§5.1).
 type Role uint8
 
-// The roles. A Learner is a member without a vote, or one that no configuration names.
+// These are the roles of a member. Learner is the role of a non-voting member, and also of a node that is not in the
+// configuration at all.
 const (
 	Follower     Role = iota
 	PreCandidate      // asks the voters whether it could win an election
@@ -67,16 +68,17 @@ type Status struct {
 	// no transfer, or while the leader is still choosing the voter.
 	TransferTarget raft.PeerID
 
-	Snapshot        raft.SnapshotMeta // the newest snapshot on this member, if any
-	TakingSnapshot  bool              // a snapshot is being taken
-	Installing      raft.SnapshotMeta // the snapshot being copied from another member, if any
-	InstallingBytes int64             // how much of Installing has been received
+	Snapshot       raft.SnapshotMeta // the newest snapshot on this member, if any
+	TakingSnapshot bool              // a snapshot is being taken
+	Installing     raft.SnapshotMeta // the snapshot being copied from another member, if any
+	// InstallingBytes is how much of the incoming snapshot has been received.
+	InstallingBytes int64
 
-	// PendingBytes counts the commands that were accepted on this member and have no result yet: their
-	// data, and 33 bytes for each. [Options].MaxPendingBytes limits it.
+	// PendingBytes is the size of the commands that this member has accepted and not yet completed, including 33 bytes
+	// of framing for each. [Options].MaxPendingBytes limits it.
 	PendingBytes int64
-	// LeaseLeft is how long no other member can lead, as far as this leader knows. It is 0 if this member has no lease,
-	// or does not ask for one; see [Options].LeaseReads.
+	// LeaseLeft is the remaining time of this leader's lease, during which no other member can become leader. It is 0
+	// if this member has no lease, or does not use leases; see [Options].LeaseReads.
 	LeaseLeft time.Duration
 	// LeaseMisses counts reads with Mode([Lease]) that had to ask other members.
 	LeaseMisses uint64
@@ -117,8 +119,9 @@ type Status struct {
 	// ignore each other, and keep their data. Start the wrong side with empty directories.
 	MismatchedPeers []raft.PeerID
 
-	// WitnessBytes is how much of the log the witness keeps because a full voter lacks it. At WitnessLimit the group
-	// refuses commands; see [Options].Witness. Both fields are 0 except on the witness and on the leader.
+	// WitnessBytes is the size of the entries that the group's witness (a voter without a state machine) retains for a
+	// voter that lags. When it reaches WitnessLimit, the group rejects commands; see [Options].Witness. Both fields are
+	// set only on the witness and on the leader.
 	WitnessBytes, WitnessLimit int64
 
 	// CertificateExpires is set if the certificate with which the transport identifies this member expires soon: three
@@ -148,8 +151,8 @@ type Status struct {
 // PendingChange is a membership change in progress.
 type PendingChange struct {
 	Target raft.Configuration // the membership after the change
-	// CatchingUp lists the new voters that are still receiving the log. When they have it, the change
-	// itself is written to the log and the list becomes empty.
+	// CatchingUp lists the future voters that are still catching up with the log. Once all have caught up, the leader
+	// appends the new configuration, and the list becomes empty.
 	CatchingUp []raft.PeerID
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
-// translation caches the converted parts of a replica.View, which all statuses from that view share.
+// translation caches the values of Status.Peers and Status.PendingChange that were built from one replica.View. Calls
+// of Status reuse them until the replica publishes a new view.
 type translation struct {
 	view   weak.Pointer[replica.View] // weak, so that the cache does not keep an outdated view alive
 	peers  []PeerStatus
@@ -37,7 +38,8 @@ func (n *Node) statusOf(from *replica.Status) Status {
 	_, kept := health.WitnessLog(s.ID, v.Status)
 	s.WitnessBytes, s.WitnessLimit = kept.Bytes, kept.Limit
 	switch {
-	case from.LastHeard != nil: // these times differ from call to call, so the peers can't be cached
+	// Bypass the cached list of peers, because each peer's LastHeard changes from call to call.
+	case from.LastHeard != nil:
 		s.Peers, s.PendingChange = peersOf(v), pendingChangeOf(v)
 		for i, since := range from.LastHeard {
 			s.Peers[i].LastHeard = since

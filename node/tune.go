@@ -16,7 +16,9 @@ type Tuning struct {
 	ElectionTimeout   time.Duration
 	HeartbeatInterval time.Duration
 	SuspicionTimeout  time.Duration
-	Snapshot          SnapshotPolicy // Keep can't change: the store was opened with it
+	// Snapshot is the snapshot policy. Its field Keep can't be changed, because it is fixed when the snapshot store is
+	// opened.
+	Snapshot SnapshotPolicy
 }
 
 // Tuning returns the values that were last passed to [Node.Tune], or to [Start]. Fields that were zero are returned as
@@ -81,7 +83,7 @@ func (o *Options) tuning() Tuning {
 	return Tuning{o.ElectionTimeout, o.HeartbeatInterval, o.SuspicionTimeout, o.Snapshot}
 }
 
-// options returns the tuning as options, with their defaults.
+// options converts t to Options, and fills the unset fields with their defaults.
 func (t Tuning) options() Options {
 	return Options{
 		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,

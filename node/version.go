@@ -7,12 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// NeedsVersion marks a command that only state machines of version v or later understand, see
-// [Options].Version. Until the group has that version, the command is refused with
-// [raft.ErrVersion] and is not appended. The error names the members that lag.
+// NeedsVersion marks a command that only state machines of version v or later understand, see [Options].Version. Until
+// the whole group has been upgraded to v, the command fails with [raft.ErrVersion] and is not appended. The error names
+// the members that need the upgrade.
 //
-// [Node.Submit] uses the group version that this member knows, which may be outdated just after its start. [Node.Apply]
-// asks the leader before it gives up, and waits for a new group to get its version.
+// [Node.Submit] checks only this member's copy of the group's version, which may be outdated just after a restart.
+// [Node.Apply] asks the leader before it fails, and in a new group waits until the group's version has been recorded.
 func NeedsVersion(v uint32) ApplyOption { return func(a *applyOptions) { a.Version = v } }
 
 // ApplyVersion is [Session.Apply] for a command that needs a version, see [NeedsVersion].
