@@ -13,12 +13,13 @@ import (
 // whose disk was replaced must be removed before it comes back.
 const ForeignIncarnation = 1
 
-// GivenUpIncarnation marks the data directory of a member that has stopped permanently, because a forced recovery
-// (ResetPeers) has excluded it from the group.
+// GivenUpIncarnation is a reserved incarnation (the ID of a data directory). A member stores it when it stops
+// permanently because a forced recovery (ResetPeers) has excluded it from the group.
 const GivenUpIncarnation = math.MaxUint64
 
-// PortableLife is the life ID of every group that is stored in another library's format, which has no field for a
-// random ID. Its lowest bits classify it as an ID that was assigned to an existing group, not chosen at bootstrap.
+// PortableLife is the fixed life ID of all groups that are stored in another Raft library's format. A life ID is
+// normally random, and distinguishes groups that were bootstrapped under the same name, but that format has no field
+// for it. The value's lowest bits mean "assigned to an existing group", as opposed to "chosen at bootstrap".
 const PortableLife = 1
 
 // WithOrigin returns the initial configuration of a group with its Origin set. The origin is the same on all members if
@@ -29,12 +30,13 @@ func WithOrigin(first raft.Configuration) raft.Configuration {
 	return first
 }
 
-// Imported returns the initial configuration of a group that is created from a backup. Its origin is the same on all
-// members that are given the same peers and the same backup. It differs from the old group's origin, so the old group's
-// members, of any release, reject the new group.
+// Imported returns the initial configuration of a group that is created from a backup. It computes a new Origin, the
+// checksum that identifies a group, from the peers and the backup. So members that import the same backup with the same
+// peers accept each other, while the old group's members, of any release, reject them.
 func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first.Index, first.Origin = backup.Configuration.Index, 0
-	old := raft.Configuration{ // only the fields that are equal in all members' backups at that index
+	// Hash only the fields of the old configuration that don't depend on which member wrote the backup.
+	old := raft.Configuration{
 		Origin: backup.Configuration.Origin, Incarnations: backup.Configuration.Incarnations,
 	}
 	sum := slices.Concat(raft.EncodeConfiguration(first), raft.EncodeConfiguration(old),
@@ -44,12 +46,15 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
-// ImportedHeld is like [Imported], but for a backup that is marked to hold the group (see snapshot.HoldExport). It
-// returns a different origin than Imported. The mark changes the backup's state but not its log position. With equal
-// origins, members that imported the marked backup and members that imported the unmarked one would form one group.
+// ImportedHeld is like [Imported], but for a held backup: a backup whose group starts with its background work
+// suspended (see snapshot.HoldExport).
+//
+// A held backup has the same log position as its original, but a different state. So ImportedHeld returns a different
+// Origin (group identity) than Imported, to keep members with the two states from forming one group.
 func ImportedHeld(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first = Imported(first, backup)
-	first.Origin = first.Origin%math.MaxUint32 + 1 // the next number that is not 0
+	// Add 1, but skip 0 on overflow.
+	first.Origin = first.Origin%math.MaxUint32 + 1
 	return first
 }
 
@@ -68,8 +73,8 @@ func IsEmptyStart(meta raft.SnapshotMeta) bool {
 	return meta.Last == start.Last && meta.Configuration.Origin == start.Configuration.Origin
 }
 
-// SetIncarnations records in c the incarnation that number returns for each voter. A voter for which it returns 0 is
-// left out, so that its vote does not count.
+// SetIncarnations records each voter's incarnation (the ID of its data directory) in c, as returned by number(id). If
+// the result is 0, the voter gets no record, so its vote does not count.
 func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	c.Incarnations = nil
 	for _, p := range c.Members() {
@@ -82,16 +87,16 @@ func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	}
 }
 
-// NoteRecovery marks next as the configuration of a forced recovery, which is stored in the given entry. It does
-// nothing for a group in another library's format, which has no such field.
+// NoteRecovery records in the configuration next that a forced recovery (ResetPeers) has created it, in the given log
+// entry. It does nothing if the group is stored in another Raft library's format, which has no field for this.
 func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
 	if next.Life != PortableLife {
 		next.Recovery = entry
 	}
 }
 
-// CheckNoWitness returns an error if a witness is among the voters with which a group restarts after a forced recovery
-// or an import. before is the group's previous configuration.
+// CheckNoWitness returns an error if one of the voters is a witness, or was a witness in the previous configuration. It
+// guards forced recoveries and imports, because a witness has no state from which the group could restart.
 func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	for _, p := range voters {
 		if p.Priority == raft.Witness || before.IsWitness(p.ID) {
@@ -103,7 +108,8 @@ func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	return nil
 }
 
-// Successor returns a new incarnation for a member whose address has changed. See [raft.Incarnation].
+// Successor derives a new incarnation (the ID of a data directory) from the previous one. A member switches to it when
+// its address changes, so that a copy of its directory at the old address can no longer vote. See [raft.Incarnation].
 func Successor(of uint64, random uint32) uint64 {
 	next := of<<32 | uint64(max(random, ForeignIncarnation+1))
 	if next == of {
@@ -112,7 +118,8 @@ func Successor(of uint64, random uint32) uint64 {
 	return next
 }
 
-// Succeeds reports whether the incarnation next is a [Successor] of the incarnation of.
+// Succeeds reports whether [Successor] could have derived the first argument from the second. Both are IDs of data
+// directories, see [raft.Incarnation].
 func Succeeds(next, of uint64) bool {
 	return next != 0 && of != 0 && next != of && uint32(next>>32) == uint32(of)
 }
@@ -131,8 +138,8 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
-// CopyMetadata copies the group's version from before to next. For the members that remain in next, it also copies
-// their descriptions, their schemas, and the results of the last state comparison.
+// CopyMetadata carries metadata over from the old configuration to the next one. It copies the group's application
+// version, and each remaining member's description, command schema, and result in the last consistency check.
 func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)

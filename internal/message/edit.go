@@ -56,7 +56,8 @@ func ApplyEdits(c *raft.Configuration, edits []Edit) (raft.Configuration, error)
 	return target, nil
 }
 
-// checkKinds returns an error if a full member would become a witness, or the reverse.
+// checkKinds returns an error if a membership change would turn an ordinary member into a witness (a voter without a
+// state machine), or the reverse.
 func checkKinds(before, next *raft.Configuration) error {
 	for _, p := range next.Members() {
 		if _, stays := before.Peer(p.ID); stays && before.IsWitness(p.ID) != next.IsWitness(p.ID) {
@@ -151,12 +152,15 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 	return nil
 }
 
-// IncomingPriority marks a learner that was added to move a replica. A learner's priority has no other effect. The
-// group's own log thus records an unfinished move, and a later run of package placement can complete or cancel the move
-// without touching the application's learners. The value is stored, and must never change.
+// IncomingPriority is a reserved priority that marks a learner as the destination of a replica move. Learners have no
+// other use for a priority.
+//
+// If a move is interrupted, package placement finds the mark in the group's configuration. So it can complete or cancel
+// the move without touching learners that the application has added. The value is stored, and must never change.
 const IncomingPriority = 999_999_999
 
-// asVoter returns p without IncomingPriority, which would act as a real priority in a voter.
+// asVoter prepares p for promotion to voter. It clears the learner marker [IncomingPriority], which in a voter would
+// act as a very high election priority.
 func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	if p.Priority == IncomingPriority && c.IsLearner(p.ID) {
 		p.Priority = 0
@@ -164,8 +168,8 @@ func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	return p
 }
 
-// AsVoters returns a copy of peers, which are to be the next voters of c. It clears [IncomingPriority] in the learners
-// that were added for a move.
+// AsVoters returns a copy of peers for use as the next voters of c. It clears the learner marker [IncomingPriority],
+// which in a voter would act as a very high election priority.
 func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
 	voters := slices.Clone(peers)
 	for i, p := range voters {

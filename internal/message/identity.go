@@ -2,19 +2,20 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Hello is the reply to a message that the receiver has ignored. If no field is set, that message lacked the life ID of
-// the sender's group, and the envelope of the Hello shows that the receiver understands life IDs. A quiescent follower
-// also sends an empty Hello to ask its leader for a heartbeat.
+// Hello tells a peer why its message was ignored. Mismatched means that the two members belong to different groups.
+// Recovery is the log entry of a committed forced recovery (ResetPeers) that the peer has missed.
 //
-// Mismatched means that the two members belong to different groups. Recovery is the entry in which the group has
-// committed a forced recovery (ResetPeers).
+// An empty Hello asks a leader to include its life ID, the random ID that distinguishes groups of the same name. A
+// leader omits that ID until the envelope of a message, such as this one, shows that the follower understands it.
+//
+// A quiescent follower also sends an empty Hello to ask its leader for a heartbeat.
 type Hello struct {
 	Mismatched bool
 	Recovery   raft.LogID
 }
 
-// Locate asks whether the receiver can be reached at the address to which the message is sent. A member with protocol
-// revision 0 decodes it as an [AskMembers].
+// Locate probes whether a peer can be reached at a given address. Old releases (protocol revision 0) don't know this
+// message, and decode it as an [AskMembers].
 type Locate struct {
 	ID   uint64 // identifies the request; never 0
 	Addr string // the address to send the reply to

@@ -13,29 +13,31 @@ import (
 type RequestVote struct {
 	Pre      bool
 	Transfer bool
-	// Released is a heartbeat round of the leader that asked for the transfer. Voters are released from the lease
-	// promises that they made in that round or earlier.
+	// Released is set in a leadership transfer, in which the old leader gives up its lease. Voters may ignore the
+	// leases that they granted to that leader in heartbeat rounds up to this number.
 	Released uint64
 	Last     raft.LogID // the candidate's last entry (§5.4.1)
 	Addr     string     // the candidate's address, which the voter may not know
-	Origin   uint32     // the origin of the candidate's configuration, see [raft.Configuration]
+	// Origin identifies the candidate's group by a checksum of its initial configuration. See [raft.Configuration].
+	Origin uint32
 }
 
-// RequestVoteReply answers [RequestVote]. Asked is the term of the request, because the reply to a
-// pre-vote has the voter's term.
+// RequestVoteReply answers [RequestVote]. The field Asked echoes the request's term. It is needed to match a pre-vote
+// reply to its request, because such a reply is sent with the voter's own term.
 type RequestVoteReply struct {
 	Pre     bool
 	Granted bool
 	// Removed means that the voter's newest committed configuration is newer than the candidate's log, and does not
 	// contain the candidate.
 	Removed bool
-	// Blank means that the voter has no data, and may not bootstrap a group. In a group's first election its vote
-	// counts only if all voters agree.
+	// Blank means that the voter has no data, and is configured never to bootstrap a group. Its vote counts in a
+	// group's first election only if that election is unanimous.
 	Blank bool
 	Asked raft.Term
 	Wall  uint64 // the voter's wall clock (see [raft.EncodeTime]), or 0 if not reported
 
-	Incarnation uint64 // identifies the voter's data directory, see [raft.Incarnation]
+	// Incarnation is the random ID of the voter's data directory, which reveals a lost disk. See [raft.Incarnation].
+	Incarnation uint64
 }
 
 // AppendEntries sends entries to a follower (§5.3). Without entries it only asks whether the follower has Prev. The
@@ -44,7 +46,8 @@ type AppendEntries struct {
 	Prev    raft.LogID
 	Commit  raft.Index // the leader's commit index
 	Entries []raft.Entry
-	Origin  uint32 // the origin of the leader's configuration, see [raft.Configuration]
+	// Origin identifies the leader's group by a checksum of its initial configuration. See [raft.Configuration].
+	Origin uint32
 	// Probe numbers the messages with which the leader searches for the point where the logs agree, and is 0 in other
 	// messages. The reply echoes it, so that the leader recognizes a late reply to an earlier probe.
 	Probe uint32
@@ -60,7 +63,8 @@ type AppendEntriesReply struct {
 	Hint   raft.LogID
 	Probe  uint32 // echoes the request's Probe
 
-	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
+	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
+	Incarnation uint64
 }
 
 // Heartbeat prevents elections (§5.2), and confirms leadership for reads (thesis §6.4). Round
@@ -71,24 +75,27 @@ type Heartbeat struct {
 	Commit raft.Index // the commit index, capped at the last entry sent to this follower
 	// Addr is the leader's address. It is set only if the follower has not replied for a while, because a joining
 	// member has no configuration in which to look it up.
-	Addr   string
-	Origin uint32 // the origin of the leader's configuration, see [raft.Configuration]
-	// Blocked means that the leader can't commit or apply anything. Another member may then start an election, and
-	// voters grant their votes although they hear from this leader. Their lease promises up to this round are released.
+	Addr string
+	// Origin identifies the leader's group by a checksum of its initial configuration. See [raft.Configuration].
+	Origin uint32
+	// Blocked means that the leader can't commit or apply anything. Followers may then elect another leader although
+	// they still receive heartbeats. They may also ignore the leases that they granted up to this heartbeat round.
 	Blocked bool
 	// Lease, if not 0, asks the follower to promise that it will vote for nobody else for this long.
 	Lease time.Duration
 	// Pace announces when to expect the next heartbeat. It is zero if the leader makes no announcement.
 	Pace Pace
-	// Fresh answers the Clock of an earlier [HeartbeatReply], for reads with bounded staleness.
+	// Fresh lets the follower serve reads with bounded staleness. It echoes the timestamp of an earlier
+	// [HeartbeatReply], with a log index that covers all writes acknowledged before that time.
 	Fresh Freshness
-	// Acked is the last entry that the follower has acknowledged to this leader. Renew means that the follower has lost
-	// that entry, and must choose a new incarnation for its data directory.
+	// Acked is the last entry that the follower has acknowledged to this leader, so that the follower can detect data
+	// loss. Renew means that the follower has lost that entry, and must choose a new ID for its data directory (see
+	// [raft.Incarnation]).
 	Acked   Acked
 	Renew   bool
 	Support Support
-	// KeepFrom tells a witness the first entry that it must keep. It is 0 if the leader does not regard the receiver as
-	// a witness.
+	// KeepFrom is the first log index that a witness (a voter without a state machine) must not compact. It is 0 if the
+	// leader does not regard the receiver as a witness.
 	KeepFrom raft.Index
 	// WitnessRoom is sent to the full voters of a group that has a witness.
 	WitnessRoom WitnessRoom
@@ -98,28 +105,32 @@ type Heartbeat struct {
 type Pace struct {
 	Interval  time.Duration // the time between two heartbeats
 	RoundTrip time.Duration // the longest recent round trip to this follower
-	Lateness  time.Duration // the worst delay of recent heartbeats, by this leader or its predecessors
+	// Lateness is the longest time by which a recent heartbeat was late, under this leader or an earlier one.
+	Lateness time.Duration
 }
 
-// Acked is the last entry that a member has acknowledged from the data directory with the given incarnation. It is zero
-// if there is no such entry.
+// Acked records the last entry that a member has acknowledged, and the ID of the data directory that the member had at
+// the time. It is zero if the member has acknowledged nothing.
 type Acked struct {
 	Incarnation uint64
-	Last        raft.LogID // its term is 0 if the leader has compacted the entry
+	// Last is the last acknowledged entry. Its term is 0 if the leader has compacted the entry.
+	Last raft.LogID
 }
 
-// Freshness says that all writes that were acknowledged before some moment are in the log up to Index. Clock is that
-// moment, as the receiver has sent it in a [HeartbeatReply], or 0 if there is none.
+// Freshness tells a follower that the log up to Index contains all writes that were acknowledged before the time Clock.
+// Clock echoes a timestamp that the follower has sent in a [HeartbeatReply], or is 0 if there is none.
 type Freshness struct {
 	Clock uint64
 	Index raft.Index
 }
 
-// HeartbeatReply answers [Heartbeat]. Received is the last index up to which the follower's log matches the leader's,
-// whether durable or not. It distinguishes a lost append from one that a slow disk delays. Match is the durable part of
-// that, in case the reply to an append was lost.
+// HeartbeatReply answers [Heartbeat].
 //
-// DiskFull means that the follower has hardly any space for more commands. NoRoom means that it has rejected commands,
+// Received is the index up to which the follower's log matches the leader's, including entries that are not synced yet.
+// It lets the leader tell a lost append from a slow disk. Match covers only synced entries, and makes up for a lost
+// [AppendEntriesReply].
+//
+// DiskFull means that the follower's disk is nearly full. NoRoom means that the follower has already rejected commands,
 // and accepts only other kinds of entries until there is space.
 type HeartbeatReply struct {
 	Round    uint64
@@ -129,9 +140,11 @@ type HeartbeatReply struct {
 	NoRoom   bool
 	// Leased means that the follower has made the lease promise that the heartbeat asked for.
 	Leased bool
-	// Lacks means that the follower was rolled back: its log lacks the entry in the heartbeat's Acked field.
+	// Lacks means that the follower has lost data: its log no longer has the entry that it acknowledged earlier,
+	// according to Heartbeat.Acked.
 	Lacks bool
-	// Clock is the time of this reply, in a form that only the follower can interpret. See [Freshness].
+	// Clock is the follower's timestamp for this reply. It is opaque to the leader, which echoes it in [Freshness] so
+	// that the follower can bound the staleness of its reads.
 	Clock uint64
 	// Applied is the last index that the follower has applied, or 0 if not reported. A follower that has applied
 	// nothing reports 1, which is never the index of a command.
@@ -142,14 +155,15 @@ type HeartbeatReply struct {
 	Support   Support
 	Witness   WitnessLog
 
-	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
+	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
+	Incarnation uint64
 }
 
-// WitnessLog is how many bytes of entries a witness keeps because a full voter lacks them, and how
-// many it may keep. A full member has the zero value.
+// WitnessLog reports the log usage of a witness, a voter without a state machine. Bytes is the size of the entries that
+// it retains for voters that lag, and Limit is the most that it may retain. Other members report zero.
 type WitnessLog struct{ Bytes, Limit int64 }
 
-// Full reports whether a witness has reached its limit.
+// Full reports whether the entries that the witness retains have reached their size limit.
 func (w WitnessLog) Full() bool { return w.Limit > 0 && w.Bytes >= w.Limit }
 
 // WitnessRoom is a leader's view of how much the group can write before its witness reaches its limit. It is zero if
@@ -165,11 +179,12 @@ func (r WitnessRoom) Fits(bytes int64) bool { return r.Limit == 0 || bytes < r.L
 
 // ReadIndex asks the leader for a read index (thesis §6.4). Every request has its own ID.
 type ReadIndex struct {
-	ID    uint64
-	Lease bool // a leader that has a lease need not ask a quorum
+	ID uint64
+	// Lease allows a leader with a valid lease to answer without confirming its leadership with a quorum.
+	Lease bool
 
-	// Incarnation and Received let the request count like a [HeartbeatReply] toward the quorum that confirms the read.
-	// They are 0 before protocol revision 3.
+	// Incarnation and Received are the same as in [HeartbeatReply]. With them, the leader can count the requesting
+	// follower toward the read's quorum without sending it a heartbeat. Releases before protocol revision 3 send 0.
 	Incarnation uint64
 	Received    raft.Index
 }
@@ -182,15 +197,17 @@ type ReadIndexReply struct {
 	Refused bool
 }
 
-// Propose forwards a batch of commands to the leader of the message's term. Without commands it asks for the outcome of
-// the batch Seq. The leader recognizes a duplicate by Sender, which is chosen at random each time a member starts, and
-// by Seq, which increases with each batch.
+// Propose forwards a batch of commands from a follower to the leader of the message's term.
+//
+// Sender and Seq identify the batch, so that the leader can detect duplicates. Sender is chosen at random each time a
+// member starts, and Seq increases with each batch. A Propose without commands asks for the outcome of an earlier
+// batch.
 type Propose struct {
 	Sender   uint64
 	Seq      uint64
 	Commands []Command
-	// Unanswered is the number of earlier batches that the sender still waits for. They must be appended first. It is
-	// always 0 in protocol revision 0.
+	// Unanswered is the number of earlier batches of commands for which the sender still awaits a reply. The leader
+	// must append those batches before this one. Old releases (protocol revision 0) always send 0.
 	Unanswered uint32
 }
 
@@ -226,9 +243,12 @@ const (
 	RefusedTerm     Refusal = 3
 	RefusedTransfer Refusal = 4
 	RefusedCorrupt  Refusal = 5
-	RefusedSender   Refusal = 6 // the sender is not allowed to propose it
+	// RefusedSender means that the forwarding member is not allowed to propose the command.
+	RefusedSender   Refusal = 6
 	RefusedDiskFull Refusal = 7
-	RefusedSchema   Refusal = 8 // earlier releases decode this as RefusedTerm
+	// RefusedSchema means that some member's program could not apply the command. Earlier releases don't know this
+	// value, and treat it as RefusedTerm.
+	RefusedSchema Refusal = 8
 
 	refusalsEnd = 9
 )
@@ -271,23 +291,29 @@ func RefusalOf(err error) Refusal {
 // repeats the message with every heartbeat, until a reply says Done.
 type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 
-// InstallSnapshotReply answers [InstallSnapshot], and reports the progress of the snapshot that ends at Last. Done
-// means that the snapshot is durable, and so is the leader's log up to Match. Failed means that the snapshot is no
-// longer available, so the leader has to announce another one.
+// InstallSnapshotReply answers [InstallSnapshot] with the follower's progress. Last identifies the snapshot by its last
+// entry.
+//
+// Done means that the follower has stored the snapshot durably, and matches the leader's log durably up to Match.
+// Failed means that the snapshot can no longer be fetched, so the leader has to offer another one.
 type InstallSnapshotReply struct {
-	Last   raft.LogID
-	Bytes  int64 // the bytes installed so far
+	Last raft.LogID
+	// Bytes is how much of the snapshot the follower has received so far.
+	Bytes  int64
 	Done   bool
 	Failed bool
 	Match  raft.Index
-	// Working means that the follower has worked on the snapshot since its last reply, even if Bytes is unchanged.
+	// Working means that the snapshot installation has made progress since the last reply, even if no more bytes were
+	// received. It keeps the leader from regarding the follower as stuck.
 	Working bool
 
-	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
+	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
+	Incarnation uint64
 }
 
 // TimeoutNow transfers leadership to a follower that has the whole log, by making it start an election immediately
-// (thesis §3.10). Lease promises up to the heartbeat round Round are released.
+// (thesis §3.10). The leader gives up its lease: voters may ignore the leases that they granted in heartbeat rounds up
+// to Round.
 type TimeoutNow struct{ Round uint64 }
 
 // AskMembers asks a voter for its newest configuration. A member sends it when a peer that it does not know as a voter
@@ -302,7 +328,9 @@ type AskMembers struct {
 type Members struct {
 	Configuration raft.Configuration
 	Last          raft.LogID // the sender's last entry; older releases send zero
-	Led           bool       // the sender is or hears from a leader, and has an entry of the current term
+	// Led means that the sender sees a working leader: the sender is the leader or has recently heard from it, and the
+	// sender's log has an entry of the current term.
+	Led bool
 }
 
 // Bulk implements [raft.Body].

@@ -27,9 +27,9 @@ func SplitPeers(lists []string) (all []raft.Peer, err error) {
 	return all, nil
 }
 
-// CheckNewPeers validates peers that are about to be stored. It fails if check rejects an address, or if two peers
-// share one. A peer's address from the stored configuration is not passed to check, so that an old mistake blocks no
-// repair. The error wraps [raft.ErrBadConfiguration].
+// CheckNewPeers validates peers before they are written to a configuration. It fails if two peers share an address, or
+// if the function check rejects a new address. Unchanged addresses are not checked, so that a bad address in the stored
+// configuration can't block a repair. The error wraps [raft.ErrBadConfiguration].
 func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(string) error) error {
 	errs := []error{checkAddrs(&raft.Configuration{Voters: peers})}
 	for _, p := range peers {

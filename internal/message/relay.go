@@ -2,8 +2,9 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Relay passes committed entries from a witness to a full voter that does not get them from the leader. Prev and all
-// entries are committed, and the first entry follows Prev. Without entries it only asks for a [RelayReply].
+// Relay carries committed entries from a witness (a voter without a state machine) to an ordinary voter that is not
+// getting them from the leader. Prev is the committed entry just before Entries. A Relay without entries only requests
+// a [RelayReply].
 type Relay struct {
 	Prev    raft.LogID
 	Entries []raft.Entry
@@ -16,7 +17,8 @@ type RelayReply struct {
 	// Lacked is the last entry that was already committed when it was added to the voter's log, or 0.
 	Lacked raft.Index
 
-	Incarnation uint64 // identifies the voter's data directory, see [raft.Incarnation]
+	// Incarnation is the random ID of the voter's data directory, which reveals a lost disk. See [raft.Incarnation].
+	Incarnation uint64
 }
 
 // Bulk implements [raft.Body]. A Relay without entries must not overtake the entries that it asks about.

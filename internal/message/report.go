@@ -10,21 +10,24 @@ import (
 // Report carries a follower's metadata to the leader. It is sent along with a heartbeat reply, but only while the
 // leader needs some of its content.
 type Report struct {
-	// Round is the round of the heartbeat that is being answered. It orders reports, and shows their age. It is 0 if
-	// the report answers no heartbeat, and then only Schema is set.
+	// Round is the number of the heartbeat that this report answers. The leader uses it to order reports and to tell
+	// their age. An unsolicited report has Round 0, and carries only Schema.
 	Round   uint64
 	Version uint32
-	// Withheld is how far below Version the group's version has to stay for now.
+	// Withheld delays an upgrade, so that the sender can still be downgraded: the leader must not raise the group's
+	// application version above Version - Withheld.
 	Withheld uint32
 	Labels   map[string]string
 	Digest   Digest
-	// VerifyAfter, if not 0, asks for a comparison of the members' states at a higher index.
+	// VerifyAfter, if not 0, asks the leader to compare the digests of all members' state machines at some index after
+	// this one.
 	VerifyAfter raft.Index
-	// Schema is the follower's schema (see [raft.Schema]), or empty if this report does not update it.
+	// Schema describes the commands that the follower's program can decode, see [raft.Schema]. If it is empty, the
+	// leader keeps the schema that it knows.
 	Schema string
 }
 
-// Allows returns the highest version that the group may have.
+// Allows returns the highest application version to which the report's sender lets the leader upgrade the group.
 func (r *Report) Allows() uint32 { return r.Version - min(r.Withheld, r.Version) }
 
 // Bulk implements [raft.Body].
@@ -39,7 +42,8 @@ type Digest struct {
 // Sum is a SHA-256 hash.
 type Sum [sha256.Size]byte
 
-// CheckProgram returns an error if a program of that version is too old for a group.
+// CheckProgram returns an error if version, the application version of this program, is lower than the version to which
+// the group has been upgraded.
 func CheckProgram(version uint32, group *raft.Configuration) error {
 	if version >= group.Version {
 		return nil
@@ -49,7 +53,8 @@ func CheckProgram(version uint32, group *raft.Configuration) error {
 		"version %[2]d or later", raft.ErrVersion, group.Version, version)
 }
 
-// ErrCannotApply is the error for a command that the schema of another member does not allow.
+// ErrCannotApply rejects a command that another member's program could not apply, according to the [raft.Schema] that
+// the member has published.
 var ErrCannotApply = fmt.Errorf("%w: not every member can apply the command", raft.ErrVersion)
 
 // CannotApply wraps [ErrCannotApply] with the members that can't apply a command, and the reason.

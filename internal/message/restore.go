@@ -12,10 +12,12 @@ import (
 // RestoreChunk is a chunk of a backup, and the data of a [raft.EntryRestore]. A series of chunks replaces the state of
 // a running group: every member stages the chunks in log order, and restores the backup at the last one.
 type RestoreChunk struct {
-	ID     uint64 // identifies the restore; chosen at random
-	Number uint32 // starts at 0
-	// Last means that the backup is complete, with Bytes bytes and the checksum Sum. The last chunk is never also the
-	// first chunk. A first chunk begins a restore, and a duplicate of the last chunk must not begin a second restore.
+	ID uint64 // identifies the restore; chosen at random
+	// Number is the chunk's position in the backup, starting at 0.
+	Number uint32
+	// Last marks the final chunk of a backup. Bytes and Sum are then the size and the checksum of the whole backup.
+	//
+	// Chunk 0 is never the final chunk. Otherwise a duplicate of that one chunk would restore the backup a second time.
 	Last  bool
 	Bytes uint64
 	Sum   uint32
@@ -61,9 +63,8 @@ func (c *RestoreChunk) Encode() []byte {
 	return append(b, c.Data...)
 }
 
-// DecodeRestoreChunk decodes what [RestoreChunk.Encode] has encoded. The chunk shares b's memory.
-// An error wraps [raft.ErrCorrupt], unless the reason is an unknown flag: members of a newer
-// release may know it.
+// DecodeRestoreChunk is the inverse of [RestoreChunk.Encode]. The chunk shares b's memory. Errors wrap
+// [raft.ErrCorrupt], except the error for an unknown flag, which a newer release may have written.
 func DecodeRestoreChunk(b []byte) (RestoreChunk, error) {
 	if len(b) < RestoreHead {
 		return RestoreChunk{}, fmt.Errorf("%w: chunk of a backup has only %d bytes", raft.ErrCorrupt,

@@ -54,9 +54,8 @@ func (s *Session) Append(b []byte) []byte {
 	return append(b, s.Command...)
 }
 
-// DecodeSession decodes what [Session.Append] has encoded. The command shares b's memory. An error
-// wraps [raft.ErrCorrupt], unless the reason is an unknown operation: members of a newer release
-// may know it.
+// DecodeSession is the inverse of [Session.Append]. The command shares b's memory. Errors wrap [raft.ErrCorrupt],
+// except the error for an unknown operation, which a newer release may have written.
 func DecodeSession(b []byte) (Session, error) {
 	if len(b) < SessionHead {
 		return Session{}, fmt.Errorf("%w: session command has only %d bytes", raft.ErrCorrupt, len(b))
