@@ -96,7 +96,7 @@ func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
 		b := tx.Bucket(votes)
 		for i, e := range batch.Entries {
 			if len(e.Data) == 0 || len(e.Data) > bbolt.MaxKeySize {
-				// An error of ApplyBatch would stop this member, and then all others.
+				// Report bad input as the result. Returning an error would stop every member.
 				batch.SetResult(i, fmt.Errorf("a name has 1 to %d bytes", bbolt.MaxKeySize))
 				continue
 			}
@@ -110,7 +110,7 @@ func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
 	})
 }
 
-// Applied implements fsm.Durable. There is nothing to sync, because each transaction was.
+// Applied implements fsm.Durable. It need not sync, because bbolt syncs every write transaction.
 func (t *Tally) Applied() (index raft.Index, err error) {
 	err = t.db.View(func(tx *bbolt.Tx) error {
 		index = raft.Index(tx.Bucket(votes).Sequence())
@@ -156,7 +156,8 @@ func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	if err != nil {
 		return err
 	}
-	err = db.Update(func(tx *bbolt.Tx) error { // syncs the whole file
+	// Store the snapshot's last index as the applied index. The commit also syncs the file that was just written.
+	err = db.Update(func(tx *bbolt.Tx) error {
 		return tx.Bucket(votes).SetSequence(uint64(r.Meta().Last.Index))
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
@@ -182,7 +183,7 @@ func write(path string, r io.Reader) error {
 	return errors.Join(err, f.Close())
 }
 
-// syncDir makes the names in a directory durable.
+// syncDir fsyncs a directory, so that files that were created or renamed in it survive a power loss.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" { // Windows can't sync a directory
 		return nil

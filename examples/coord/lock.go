@@ -14,7 +14,8 @@ import (
 	"github.com/jraft-go/jraft/client"
 )
 
-// This file is a client of the service. Package client adds the keys, the retries and the failover.
+// This file implements a distributed lock on top of the service's HTTP API. Its http.Client comes from package client,
+// which adds idempotency keys, retries, and failover to other members.
 
 // lockTTL is how long a lock stays held after its holder has died. It is much longer than a failover takes.
 const lockTTL = 30 * time.Second
@@ -53,7 +54,8 @@ func withLock(ctx context.Context, c *http.Client, key string, work func(ctx con
 	if ctx.Err() == nil && leased.Err() != nil {
 		return fmt.Errorf("the lock may be lost: %w", context.Cause(leased))
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL) // after that, the lease's expiry releases the lock
+	// Release the lock even if ctx is canceled. Give up after lockTTL, when the lock's lease expires anyway.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockTTL)
 	defer cancel()
 	return call(ctx, c, "POST", path, fmt.Sprintf(`{"if":%d,"delete":true}`, lock.Rev), new(Item))
 }
@@ -74,7 +76,8 @@ func keepAlive(ctx context.Context, c *http.Client, id uint64) error {
 	}
 }
 
-// awaitDeletion returns nil when a key may have been deleted since a cursor.
+// awaitDeletion watches the change feed, starting at cursor, until key is deleted. It also returns nil if the cursor is
+// no longer valid, because the deletion may have been missed.
 func awaitDeletion(ctx context.Context, c *http.Client, key, cursor string) error {
 	for event, err := range client.Follow[Item](ctx, c, "/watch?prefix="+url.QueryEscape(key), cursor) {
 		if errors.Is(err, client.ErrCursor) || event.Key == key && event.Value.Deleted {
@@ -87,7 +90,8 @@ func awaitDeletion(ctx context.Context, c *http.Client, key, cursor string) erro
 	return nil
 }
 
-// call sends a request, and decodes its result. A refusal of the store is returned as its sentinel.
+// call sends an HTTP request, and decodes the JSON response into result. If an error response has the text of one of
+// the store's sentinel errors, such as errNoKey, call returns that sentinel.
 func call[T any](ctx context.Context, c *http.Client, method, path, body string, result *T) error {
 	request, err := http.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	if err != nil {

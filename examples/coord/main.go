@@ -95,12 +95,14 @@ func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Tar
 		service.Reply(w, listing, err)
 	})
 	mux.HandleFunc("POST "+base+"/leases", func(w http.ResponseWriter, r *http.Request) {
-		ttl, _ := time.ParseDuration(r.FormValue("ttl")) // Grant refuses 0
+		// An invalid ttl parses as 0, which the grant command rejects.
+		ttl, _ := time.ParseDuration(r.FormValue("ttl"))
 		lease, err := grant.Do(r.Context(), group(r), ttl, service.Key(r, ""))
 		service.Reply(w, lease, err)
 	})
 	mux.HandleFunc("POST "+base+"/leases/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no lease has the ID 0
+		// A malformed ID parses as 0, which matches no lease.
+		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64)
 		lease, err := renew.Do(r.Context(), group(r), id, service.Key(r, ""))
 		service.Reply(w, lease, err)
 	})

@@ -17,17 +17,21 @@ type Store struct {
 	Items   typed.Map[string, Item]
 	Changes typed.Log[Item]
 
-	Leases    typed.Map[uint64, Lease]
-	Deadlines typed.Map[string, Lease]    // the same leases, ordered by their ends
-	Held      typed.Map[string, struct{}] // "ID/KEY" for each key with a lease
+	Leases typed.Map[uint64, Lease]
+	// Deadlines indexes all leases by their expiry time.
+	Deadlines typed.Map[string, Lease]
+	// Held records which keys are attached to which lease, as a set of "leaseID/key" strings.
+	Held typed.Map[string, struct{}]
 
-	upgrade // only for the data of an earlier release
+	// upgrade keeps the logs and snapshots of this program's first release usable. See upgrade.go.
+	upgrade
 }
 
-// Item is the value of a key, or a change of that value in the feed.
+// Item is a key's value with its metadata. Watchers also receive an Item for each change of a key.
 type Item struct {
-	Value   string `json:"value"`
-	Rev     uint64 `json:"rev"` // see nextRevision
+	Value string `json:"value"`
+	// Rev is the store's revision at which the key was last changed.
+	Rev     uint64 `json:"rev"`
 	Lease   uint64 `json:"lease,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"`
 }
@@ -39,8 +43,8 @@ type Lease struct {
 	TTL  time.Duration `json:"-"`
 }
 
-// Write sets or deletes a key. With a Lease and an If of 0 it takes a lock, and the revision that
-// it returns is the fencing token.
+// Write is the command that sets or deletes a key. To take a lock, attach a Lease and set If to 0, which means that the
+// key must not exist yet. The revision in the result is the lock's fencing token.
 type Write struct {
 	Key    string  `json:"-"`
 	Value  string  `json:"value"`
@@ -93,7 +97,8 @@ func (s *Store) write(e raft.Entry, w Write) (Item, error) {
 	return s.change(e, w.Key, Item{Value: w.Value, Lease: w.Lease}), nil
 }
 
-// change is the only way in which keys change, so watchers and the webhook see everything.
+// change sets or deletes a key, and appends the change to the feed that watchers and the webhook read. All updates of
+// keys must go through this method, so that the feed is complete.
 func (s *Store) change(e raft.Entry, key string, item Item) Item {
 	s.Rev = s.revisionAfter(s.Rev, e)
 	item.Rev = s.Rev
@@ -112,15 +117,18 @@ func (s *Store) change(e raft.Entry, key string, item Item) Item {
 	return item
 }
 
-// nextRevision returns a revision above the last, and not below the entry's time in microseconds. A counter or the
-// log's index would go backward in a group that is imported from a backup, or deleted and created again. The time does
-// not go backward, unless the new group's clocks are behind the time of the old group's last change. Revisions stay
-// below 2^53, and so are exact in JavaScript, until the year 2255.
+// nextRevision returns the revision for a new change: the entry's time in microseconds, but at least last+1.
+//
+// Revisions are fencing tokens, so they must not go backward when the group is imported from a backup, or deleted and
+// created again. A counter or the log index would. The time goes backward only if the new group's clocks are behind the
+// old group's last change.
+//
+// Until the year 2255, revisions stay below 2^53, so JavaScript represents them exactly.
 func nextRevision(last uint64, e raft.Entry) uint64 {
 	return max(last+1, uint64(max(e.Time.UnixMicro(), 0)))
 }
 
-// heldBy returns the prefix of a lease's keys in Held.
+// heldBy returns the prefix under which the index Store.Held lists the keys that are attached to a lease.
 func heldBy(id uint64) string { return fmt.Sprint(id, "/") }
 
 // Grant begins a lease.
@@ -150,12 +158,12 @@ func (s *Store) prolong(e raft.Entry, lease Lease) Lease {
 
 func (l Lease) liveAt(t time.Time) bool { return t.Before(l.Ends) }
 
-// deadline returns a key that sorts leases by their ends.
+// deadline returns the lease's key in Store.Deadlines. These keys sort by expiry time.
 func (l Lease) deadline() string {
 	return fmt.Sprint(l.Ends.Format("20060102150405.000000000/"), l.ID)
 }
 
-// NextExpiry returns when the first lease ends, or the zero time.
+// NextExpiry returns the earliest expiry time of any lease, or the zero time if there are no leases.
 func (s *Store) NextExpiry() time.Time {
 	for _, first := range s.Deadlines.All() {
 		return first.Ends
@@ -163,8 +171,8 @@ func (s *Store) NextExpiry() time.Time {
 	return time.Time{}
 }
 
-// Expire removes the leases that have ended, and their keys. If there are many, it leaves the rest
-// to the next ring of the alarm, so that other commands get their turn.
+// Expire deletes expired leases and their keys. It deletes at most 1000 leases per call, so that it does not delay
+// other commands for long. The library calls it again if expired leases remain.
 func (s *Store) Expire(e raft.Entry) {
 	left := 1000
 	for deadline, lease := range s.Deadlines.All() {

@@ -8,35 +8,40 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// The first release of this program used a counter for revisions, so a restore moved them backward. This file lets its
-// logs and snapshots keep their meaning. In a new program, leave the file out, and use write.Do and nextRevision
-// directly.
+// This file keeps the logs and snapshots of this program's first release usable. That release took revisions from a
+// counter instead of the time, so restoring a backup moved them backward. In a new program, leave the file out, and use
+// write.Do and nextRevision directly.
 
-// upgrade is the part of the [Store] that tells the two kinds of revisions apart.
+// upgrade records whether the [Store] takes its revisions from a counter, as this program's first release did, or from
+// the time.
 type upgrade struct {
-	// ByTime is true once a "write2" command has been applied. Revisions are then based on the time.
+	// ByTime is true if revisions come from the entry's time instead of a counter. It is set when the new write
+	// command, "write2", is first applied.
 	ByTime bool
 }
 
 var (
 	countedWrite = typed.Command(app, "write", (*Store).write)
-	// replacesCountedWrite lets a retry after the upgrade get the result of a first attempt that ran as countedWrite.
+	// replacesCountedWrite declares that the new write command replaces the old command, countedWrite. If a request ran
+	// as the old command and is retried after the upgrade, the retry gets the original result.
 	replacesCountedWrite = typed.Replaces(countedWrite, func(w Write) Write { return w })
 	lastRevision         = typed.Query(app, "revision", func(s *Store, _ struct{}) (uint64, error) { return s.Rev, nil })
 )
 
-// writeDuringUpgrade is write.Do, but sends the old command countedWrite while some member is not known to be upgraded.
+// writeDuringUpgrade sends the new write command, whose revisions come from the time. While some member is not known to
+// be upgraded, it falls back to the old command, countedWrite, whose revisions come from a counter.
 //
-// It does not use typed.Fallback, because that would also send counted writes in a new group while one member has not
-// started yet. The new group may replace a group whose fencing tokens were higher. So writes to a new group must fail
-// until all its members have started.
+// Unlike typed.Fallback, it never falls back in a new group, where writes fail until all members have started. A new
+// group may replace an older group, and a counter would hand out lower fencing tokens than the older group did.
 func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed.DoOption) (Item, error) {
 	item, refusal := write.Do(ctx, to, w, key)
 	if !errors.Is(refusal, raft.ErrVersion) || raft.OutcomeOf(refusal) != raft.NotAppended {
 		return item, refusal
 	}
 	switch last, err := lastRevision.Do(ctx, to, struct{}{}); {
-	case last > 0 || errors.Is(err, raft.ErrVersion): // only members of the first release lack the query
+	// Fall back to the old command only if the group is not new: it has been written to, or a member still runs the
+	// first release, which lacks the lastRevision query.
+	case last > 0 || errors.Is(err, raft.ErrVersion):
 		return countedWrite.Do(ctx, to, w, key)
 	case err != nil:
 		return Item{}, err
@@ -44,7 +49,7 @@ func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed
 	return Item{}, refusal
 }
 
-// revisionAfter returns the revision of the change that follows the revision last.
+// revisionAfter returns the revision for a new change, given the revision of the last change.
 func (u *upgrade) revisionAfter(last uint64, e raft.Entry) uint64 {
 	if u.ByTime {
 		return nextRevision(last, e)

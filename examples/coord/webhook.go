@@ -17,7 +17,7 @@ type webhook struct {
 	transport http.RoundTripper
 }
 
-// post sends changes to the receiver. After an error it is called with them again.
+// post sends a batch of events to the webhook's URL. If it fails, the library retries with these events.
 func (w webhook) post(ctx context.Context, group string, events []typed.Event[Item]) error {
 	body, err := json.Marshal(map[string]any{"group": group, "events": events})
 	if err != nil {

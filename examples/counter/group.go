@@ -30,8 +30,8 @@ func (g group) ask(ctx context.Context, method, path string, answer any) error {
 	return errors.Join(errs...)
 }
 
-// only returns a group that contains only the member with the given id. It looks that member's address up in the map
-// named, or else asks g.
+// only narrows the address list g to the member with the given id. If the map has no address for that member, the
+// address is taken from the group's status.
 func (g group) only(ctx context.Context, id raft.PeerID, named map[raft.PeerID]string) (
 	group, error,
 ) {

@@ -62,9 +62,11 @@ func status(err error) int {
 		return http.StatusPreconditionFailed
 	case errors.Is(err, raft.ErrSessionExpired):
 		return http.StatusConflict
-	case errors.Is(err, raft.ErrVersion): // the text names the members to upgrade
+	// Some members are too old for the command. The error message lists them.
+	case errors.Is(err, raft.ErrVersion):
 		return http.StatusNotImplemented
-	case errors.As(err, &failed): // the text says whether the command may have been applied
+	// For any other Raft error, the message tells the client whether the command may have been applied.
+	case errors.As(err, &failed):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusBadRequest
@@ -87,7 +89,8 @@ func authorize(r *http.Request) error {
 // read returns the value of a key. With stale=5s, the value may be up to five seconds old, which saves asking the
 // leader. With watch=17, read waits while the key's version is 17.
 func (a *api) read(w http.ResponseWriter, r *http.Request) error {
-	stale, _ := time.ParseDuration(r.FormValue("stale")) // 0: linearizable
+	// A missing or invalid parameter parses as 0, which makes the read linearizable.
+	stale, _ := time.ParseDuration(r.FormValue("stale"))
 	if _, err := a.node.Read(r.Context(), node.MaxStale(stale)); err != nil {
 		return err
 	}
@@ -100,7 +103,8 @@ func (a *api) read(w http.ResponseWriter, r *http.Request) error {
 		case <-r.Context().Done():
 		case <-a.running.Done():
 		}
-		w.WriteHeader(http.StatusNotModified) // the client asks again
+		// The long poll has ended before the key changed. Status 304 tells the client to poll again.
+		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
 	if item.Version == 0 {
@@ -145,7 +149,8 @@ func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
 	}
 	c.Append = r.Method == http.MethodPatch
 	if r.Method != http.MethodDelete && err == nil {
-		c.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue)) // never nil
+		// ReadAll returns a non-nil slice even for an empty body. That matters because a nil Value deletes the key.
+		c.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue))
 	}
 	return c, err
 }

@@ -38,13 +38,15 @@ func member(ctx context.Context, store *store, args []string) error {
 	})
 }
 
-// configure parses the flags of package service, and adds flags for a group that is managed by hand, and for
-// controlling who may bootstrap or join a group.
+// configure parses the command line. Besides the standard flags of package service, it defines flags that list the
+// initial members explicitly, and that control who may bootstrap or join the group.
 func configure(args []string) (_ *service.Config, err error) {
 	flags := flag.NewFlagSet("kv member", flag.ExitOnError)
 	c := service.Flags(flags, service.Config{
 		Name: "kv", HTTP: "127.0.0.1:8201", RequestTimeout: requestTime, Authorize: authorize,
-		PlainRaft: true, PlainHTTP: true, // kubernetes.yaml relies on a network policy
+		// Allow connections without TLS. The deployment in kubernetes.yaml restricts access with a network policy
+		// instead.
+		PlainRaft: true, PlainHTTP: true,
 		Node: node.Options{Dir: "data", Version: versionAppend},
 	})
 	flags.Var(flags.Lookup("hold-version").Value, "version", "the same as --hold-version")
@@ -53,7 +55,8 @@ func configure(args []string) (_ *service.Config, err error) {
 	bootstrap := flags.Bool("bootstrap", true, "bootstrap a group if --dir is empty; in production, "+
 		"set it to false after the first start, or with seeds always, and run raftctl bootstrap once")
 	flags.IntVar(&c.Autopilot.Expect, "expect", 3, "with seeds: `number` of the first voters")
-	c.Autopilot.Admit = nil // --admit is required
+	// Clear the default, which lets any machine join, so that the user must say with --admit who may join.
+	c.Autopilot.Admit = nil
 	flags.Func("admit", "with seeds: `pattern` of the ids that may join, such as kv-*",
 		func(pattern string) error {
 			c.Autopilot.Admit = admit(pattern)

@@ -13,16 +13,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// store is the replicated state: keys with their values. The keys are spread over many parts, so that scanning or
-// copying them delays commands only for one part at a time. The zero value has no keys.
+// store is the replicated key-value map. It is partitioned by the hash of the key, so that a scan or a copy blocks
+// commands only for as long as one partition takes. The zero value is an empty store.
 type store struct {
-	mu    sync.Mutex // requests read while commands are applied
+	// mu guards the data, because HTTP handlers read it concurrently with Apply.
+	mu    sync.Mutex
 	parts [1024]part
 }
 
 type part struct {
 	items map[string]item
-	// owned is false while a snapshot may share items. The map must then be copied before a change.
+	// owned implements copy-on-write. It is false while a snapshot may share the items map, which must then be cloned
+	// before it is modified.
 	owned bool
 	// changed is closed at the next change. It is nil while nobody waits for a change.
 	changed chan struct{}

@@ -34,10 +34,11 @@ const (
 	checkpoints = "checkpoints" // checkpoints that are being saved to snapshots
 )
 
-// applied is the key of the index of the last entry in the state.
+// applied is the database key that stores the index of the last applied entry.
 var applied = []byte("applied")
 
-// key returns the key of a name. The prefix keeps names apart from applied.
+// key returns the database key that stores the count for a name. The prefix prevents a collision with the key that
+// stores the applied index.
 func key(name []byte) []byte { return append([]byte("votes/"), name...) }
 
 // Tally counts votes. A command is the name that gets a vote, and its result the new count.
@@ -110,9 +111,9 @@ func number(r pebble.Reader, key []byte) (uint64, error) {
 
 func encode(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-// ApplyBatch implements fsm.BatchApplier. One batch of pebble has the effects of all commands, and
-// the index of the last one: after a crash, either both are in the database or neither is. Nothing
-// is synced. A power loss undoes the newest batches, which the member then applies again.
+// ApplyBatch implements fsm.BatchApplier. It writes the commands' effects and the applied index in one atomic pebble
+// batch, so they are consistent after a crash. It does not sync: if a power loss undoes the newest batches, the member
+// applies them again from the Raft log.
 func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
 	b := t.db.NewIndexedBatch()
 	defer b.Close()
@@ -160,7 +161,7 @@ func (t *Tally) Snapshot() (fsm.Saver, error) {
 // saver is the directory of a checkpoint.
 type saver string
 
-// Save adds the files to the snapshot, which links to them again if it is on the same disk.
+// Save adds the files of the pebble checkpoint to the snapshot. They are hard-linked if possible, and copied otherwise.
 func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	files, err := os.ReadDir(string(s))
 	if err != nil {
@@ -198,7 +199,8 @@ func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	return t.open()
 }
 
-// prepare makes a database of the files of a snapshot, and sets its index.
+// prepare copies a snapshot's files into a temporary database, and stores the snapshot's last index there as the
+// applied index.
 func (t *Tally) prepare(r fsm.SnapshotReader) error {
 	if err := os.RemoveAll(t.path(restoring)); err != nil {
 		return err
@@ -252,7 +254,7 @@ func copyFile(r fsm.SnapshotReader, name, to string) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// syncDir makes the names in a directory durable.
+// syncDir fsyncs a directory, so that files that were created or renamed in it survive a power loss.
 func syncDir(path string) error {
 	dir, err := vfs.Default.OpenDir(path)
 	if err != nil {

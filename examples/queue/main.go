@@ -38,7 +38,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no job has the ID 0
+		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // a malformed ID matches no job
 		job, err := ack.Do(r.Context(), n, id, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})

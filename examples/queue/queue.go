@@ -42,7 +42,7 @@ func (q *Queue) Enqueue(_ raft.Entry, payload string) (Job, error) {
 	return job, nil
 }
 
-// Claim hands out the oldest job that nobody holds, and holds it for a time.
+// Claim returns the oldest unclaimed job, and reserves it for the given duration.
 func (q *Queue) Claim(e raft.Entry, hold time.Duration) (Job, error) {
 	for i, job := range q.Jobs {
 		if job.ClaimedUntil.Before(e.Time) {

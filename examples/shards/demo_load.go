@@ -20,7 +20,7 @@ type load struct {
 
 	mu           sync.Mutex
 	acknowledged []string
-	// began has, for each route, the time at which its last acknowledged write was sent.
+	// began maps each pair of process and shard to the time when its last acknowledged write was sent.
 	began map[route]time.Time
 }
 
@@ -41,7 +41,8 @@ func (l *load) stop() {
 
 func valueOf(key string) string { return "the value of " + key }
 
-// writeThrough starts clients of a process. Each writes to some of the shards, in turn.
+// writeThrough starts clients that send writes to the process p. Each client cycles through its own subset of the
+// shards.
 func (l *load) writeThrough(p process) {
 	clients := min((l.layout.Shards+7)/8, 32)
 	for c := range clients {
@@ -91,7 +92,8 @@ func (l *load) awaitWrites(ctx context.Context, processes ...process) error {
 
 // verify reads every key through every process.
 func verify(ctx context.Context, processes []process, keys []string) error {
-	const readers = 8 // for each process
+	// readers is the number of goroutines that read from each process.
+	const readers = 8
 	errs := make([]error, readers*len(processes))
 	var all sync.WaitGroup
 	for r := range errs {

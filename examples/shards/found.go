@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// checkFirstStart rejects --bootstrap if any process reports a shard with a voter that is not one of the shard's
-// initial voters in this layout. Otherwise a process that joins with the flag would try to bootstrap that shard a
-// second time.
+// checkFirstStart rejects --bootstrap if the cluster evidently exists already, so that a joining process does not
+// bootstrap a shard a second time. It asks all processes for their shards' voters, and fails if any voter is not among
+// the initial voters that the layout file implies.
 func (s *server) checkFirstStart(ctx context.Context) error {
 	founders := map[raft.GroupID][]raft.Peer{}
 	for i := range s.layout.Shards {

@@ -38,7 +38,7 @@ func (s *server) handler() http.Handler {
 	return mux
 }
 
-// admin returns the routes below /raft/, with which raftctl also moves replicas.
+// admin returns the handler of the admin API under /raft/, including the routes that raftctl uses to move replicas.
 func (s *server) admin(opts ...admin.Option) http.Handler {
 	moves := admin.Replicas{Start: s.startShard, Deleted: s.forgetShard, Zone: s.self.Zone}
 	return admin.HostHandler(s.host, append(opts, admin.WithReplicas(moves))...)
@@ -60,7 +60,8 @@ type response struct {
 	body []byte
 }
 
-// elsewhere is the response that means that nothing was done, and that another process should be asked.
+// elsewhere is the response of a process that does not serve the shard. The request had no effect, so the caller should
+// try another process.
 var elsewhere = response{http.StatusMisdirectedRequest, []byte("the shard is not here\n")}
 
 // failure returns an error response. Status 503 means that nothing was written, so a retry is safe. Status 504 means
@@ -133,7 +134,8 @@ func (s *server) forward(
 			return answer
 		}
 	}
-	current, _, err := readLayout(s.layoutFile) // processes may have joined
+	// Read the layout file again, because processes may have been added to it since startup.
+	current, _, err := readLayout(s.layoutFile)
 	if err != nil {
 		return failure(err, false)
 	}

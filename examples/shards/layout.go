@@ -10,21 +10,23 @@ import (
 // layout is the file that all processes share. It stands in for your service discovery. It does not say where a
 // shard's replicas are: only the configuration in the shard's own log does.
 type layout struct {
-	Shards    int       `json:"shards"` // never changes, because it decides where keys are
+	// Shards is the number of shards. It must never change, because a key's shard is its hash modulo this number.
+	Shards    int       `json:"shards"`
 	Processes []process `json:"processes"`
 }
 
 type process struct {
-	ID   raft.PeerID `json:"id"`
-	Raft string      `json:"raft"` // host:port for the other processes
-	HTTP string      `json:"http"` // host:port for clients and operators
-	Zone string      `json:"zone,omitempty"`
+	ID raft.PeerID `json:"id"`
+	// Raft is the host:port on which the process listens for Raft messages.
+	Raft string `json:"raft"`
+	HTTP string `json:"http"` // host:port for clients and operators
+	Zone string `json:"zone,omitempty"`
 }
 
 const replicas = 3
 
-// group names a shard. The name includes the number of shards, so a process with a wrong number
-// finds no shard, instead of the wrong one.
+// group returns the ID of a shard's Raft group, such as "03-of-16". The ID includes the shard count, so a process with
+// a misconfigured count finds no group, instead of sending keys to the wrong shard.
 func (l layout) group(shard int) raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("%02d-of-%d", shard, l.Shards))
 }

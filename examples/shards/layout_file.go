@@ -49,7 +49,8 @@ func readText(path string) ([]byte, error) {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		if len(text) >= 2 && order.Uint16(text) == '\ufeff' {
 			units := make([]uint16, len(text)/2)
-			_, _ = binary.Decode(text, order, units) // text has enough bytes
+			// Decode can't fail, because units was sized from the length of text.
+			_, _ = binary.Decode(text, order, units)
 			text = []byte(string(utf16.Decode(units)))
 		}
 	}
@@ -76,7 +77,7 @@ func unknownFields(text []byte) (warnings []string) {
 	return warnings
 }
 
-// doubts returns warnings about fields that a process lacks, or that have the same value in two processes.
+// doubts returns a warning for each process ID or address that is missing or duplicated in the layout.
 func (l layout) doubts() (warnings []string) {
 	first := map[string]int{}
 	for i, p := range l.Processes {

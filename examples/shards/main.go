@@ -1,7 +1,7 @@
 // Command shards is a sharded key-value service. Each shard is a Raft group, and each process runs
 // its share of them in one node.Host.
 //
-//	shards [--keep]    starts a cluster on this machine, harms it, grows it, and checks the data
+//	shards [--keep]    starts a cluster on this machine, kills a process, adds more, and checks the data
 //	shards serve ...   runs one process
 package main
 

@@ -18,16 +18,18 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// server is one process.
+// server is one process of the sharded service. It runs replicas of some shards, and forwards requests for the others.
 type server struct {
-	host       *node.Host
-	self       process
-	layout     layout // as it was at the start
+	host *node.Host
+	self process
+	// layout is the content of the layout file at startup.
+	layout     layout
 	layoutFile string
 
 	mu     sync.RWMutex
 	shards map[raft.GroupID]*shard // the shards with a replica in this process
-	routes map[raft.GroupID]string // for other shards, the address that last served them
+	// routes caches, for each remote shard, the address of the process that last served it.
+	routes map[raft.GroupID]string
 }
 
 type shard struct {
@@ -76,7 +78,8 @@ func serve(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	// Open the HTTP port last. Until then, a process that forwards a request can't connect, and tries another process.
+	// Open the HTTP port only after the shards have started. Until then, other processes that forward a request here
+	// fail to connect, and try elsewhere.
 	var web *service.Server
 	if err = s.startShards(ctx, *bootstrap); err == nil {
 		web, err = (&service.Config{Name: "shards", HTTP: s.self.HTTP, PlainHTTP: true,
@@ -94,8 +97,9 @@ func serve(ctx context.Context, args []string) (err error) {
 	return web.Serve(ctx, s.host, s.handler())
 }
 
-// startShards starts the replicas that are on disk. Only a process without any replicas bootstraps shards, because a
-// shard that has moved away must not be bootstrapped again.
+// startShards starts the replicas that are on disk. If there are none and bootstrap is set, it creates this process's
+// initial replicas. A process that has any replica never bootstraps, because it could create a second copy of a shard
+// that was moved to other processes.
 func (s *server) startShards(ctx context.Context, bootstrap bool) error {
 	var all []node.Options
 	for g := range s.host.Stored() {

@@ -12,7 +12,8 @@ import (
 
 // store is the replicated state of one shard.
 type store struct {
-	mu     sync.Mutex // requests read while commands are applied
+	// mu guards the data, because HTTP handlers read it concurrently with Apply.
+	mu     sync.Mutex
 	values values
 }
 

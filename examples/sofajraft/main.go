@@ -226,7 +226,8 @@ func (s *show) leadInGo() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	err := await("the member in Go leads", func() bool {
-		_, err := s.here.TransferLeadership(ctx, s.here.Status().ID) // any member can be asked
+		// The Go member requests leadership for itself. A follower forwards the request to the leader.
+		_, err := s.here.TransferLeadership(ctx, s.here.Status().ID)
 		return err == nil
 	})
 	return errors.Join(err, s.write())

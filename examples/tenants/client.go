@@ -52,7 +52,7 @@ func send(ctx context.Context, method, url, key string, result any) error {
 	return json.Unmarshal(body, result)
 }
 
-// retry calls f until it succeeds, or is refused.
+// retry calls f until it succeeds or returns the permanent error errRefused, for at most waitLimit.
 func retry(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()

@@ -13,10 +13,12 @@ var tenants = []string{
 	"acme", "bolt", "cask", "dune", "echo", "fern", "gale", "hive", "iris", "jade", "kelp", "loom",
 }
 
-// load is the clients: one for each tenant, and one for the guests.
+// load runs the demo's clients. Each permanent tenant has one client, and one more client keeps creating and deleting
+// temporary tenants.
 type load struct {
 	*machines
-	ctx     context.Context // its cause is the first failure
+	// ctx is canceled when a client fails, with that client's error as the cause.
+	ctx     context.Context
 	fail    context.CancelCauseFunc
 	clients sync.WaitGroup
 	ending  atomic.Bool
@@ -52,8 +54,8 @@ func (l *load) repeat(f func() error) {
 	})
 }
 
-// enqueue adds a job. A queue numbers its jobs, and has only one client. So the job's id shows whether an earlier job
-// was lost, or was added twice.
+// enqueue adds a job to a tenant's queue, and checks the returned job ID. IDs are consecutive and each queue has only
+// one client, so an unexpected ID means that a job was lost or added twice.
 func (l *load) enqueue(tenant string, count *uint64) error {
 	var job struct{ ID uint64 }
 	if err := l.request(l.ctx, "POST", "/tenants/"+tenant+"/jobs?payload=work", &job); err != nil {
@@ -66,7 +68,7 @@ func (l *load) enqueue(tenant string, count *uint64) error {
 	return nil
 }
 
-// visit creates a guest, uses it, and deletes it.
+// visit creates a temporary tenant, adds a job to its queue, and deletes the tenant.
 func (l *load) visit() error {
 	name := fmt.Sprint("guest", l.guests.Add(1))
 	if err := l.request(l.ctx, "PUT", "/tenants/"+name, nil); err != nil {
@@ -78,8 +80,8 @@ func (l *load) visit() error {
 	return l.request(l.ctx, "DELETE", "/tenants/"+name, nil)
 }
 
-// finish lets the clients end their requests, and checks the last job of each tenant by adding
-// another.
+// finish stops the clients after their current requests. It then adds one more job for each tenant, because the new
+// job's sequential ID reveals whether the previous job was lost or duplicated.
 func (l *load) finish() error {
 	l.ending.Store(true)
 	l.clients.Wait()

@@ -14,7 +14,8 @@ import (
 	"github.com/jraft-go/jraft/examples/internal/child"
 )
 
-// deadAfter is far too short for production, where it must allow for a reboot.
+// deadAfter is how long a process may be silent before the cluster replaces its replicas. The value suits a demo; in
+// production it must be longer than a reboot takes.
 const deadAfter = 3 * time.Second
 
 // machines are the processes of the demo.
@@ -51,7 +52,8 @@ func newMachines(ctx context.Context) (*machines, error) {
 	return m, nil
 }
 
-// start starts the next process. The first three are the seeds.
+// start starts one more server process in the given zone. Every process discovers the cluster through the addresses of
+// the first three.
 func (m *machines) start(zone string) (err error) {
 	addr, web := m.addrs[m.started][0], m.addrs[m.started][1]
 	m.started++

@@ -20,7 +20,8 @@ import (
 func main() {
 	keep := flag.Bool("keep", false, "keep the cluster running afterwards, until Ctrl-C")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), // the processes must end with the demo
+	// Catch these signals, so that the demo can stop its child processes before it exits.
+	ctx, stop := signal.NotifyContext(context.Background(),
 		os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	signal.Ignore(syscall.SIGPIPE)
 	err := run(ctx, os.Stdout, *keep)

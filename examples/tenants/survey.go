@@ -25,7 +25,9 @@ func (d *demo) survey(ctx context.Context) (map[*process][]replica, error) {
 	for _, p := range d.running() {
 		var page struct{ Groups []replica }
 		if err := send(ctx, "GET", p.url+"/raft/groups", "", &page); err != nil {
-			return nil, fmt.Errorf("%s lists no groups: %v", p.id, err) // it may still be joining
+			// The process may still be joining the cluster. Use %v instead of %w, so that a 404 does not end the
+			// retries.
+			return nil, fmt.Errorf("%s lists no groups: %v", p.id, err)
 		}
 		all[p] = page.Groups
 	}

@@ -41,9 +41,8 @@ func (t *Tally) Apply(e raft.Entry) any {
 	return n + 1
 }
 
-// Snapshot copies the tree, which takes a microsecond whatever its size: both trees share their
-// nodes, and Apply copies a node before it changes it. Values are not copied. So if they are slices
-// or pointers, Apply must set a new one instead of changing what the old one refers to.
+// Snapshot makes a copy-on-write clone of the tree, which takes a microsecond whatever its size. The clone is shallow.
+// So if your values are slices or pointers, Apply must replace a value instead of modifying it in place.
 func (t *Tally) Snapshot() (fsm.Saver, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,12 +56,13 @@ type pair struct {
 	Votes int
 }
 
-// Save writes one pair after the other, so that the state is never in memory twice.
+// Save streams the tree's items to w one at a time, so that it needs no second copy of the state in memory.
 func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) (err error) {
 	encoder := gob.NewEncoder(w)
 	s.votes.Scan(func(name string, votes int) bool {
 		err = encoder.Encode(pair{name, votes})
-		return err == nil // when the member stops, the writer returns an error
+		// Stop at the first error. There is no need to check the context, because writes fail once the member stops.
+		return err == nil
 	})
 	return err
 }

@@ -40,7 +40,7 @@ func checkOrder(acks []ack) error {
 			return fmt.Errorf("increment %d was answered with the total %d", i+1, a.total)
 		}
 	}
-	// earliest is the time of the first acknowledgement among the increments with higher totals than a.
+	// Walk from the highest total to the lowest. earliest is the earliest acknowledgement time seen so far.
 	earliest := acks[len(acks)-1].acked
 	for _, a := range slices.Backward(acks) {
 		if a.sent > earliest {

@@ -36,7 +36,7 @@ type process struct {
 	args     []string
 	// run is the latest operating system process. It is nil before the first start.
 	run *child.Process
-	// ending is set when the demo stops that process on purpose.
+	// ending is set when the demo stops the member's process on purpose, so that the exit is not reported as a failure.
 	ending *atomic.Bool
 
 	// paused and cut are true while the user has paused the member, or cut it off, on the web page.
@@ -134,7 +134,8 @@ func (c *cluster) stop(members ...*process) {
 		p.ending.Store(true)
 		_ = p.run.Stdin.Close()
 		if p.paused {
-			c.kill(p) // a paused process can't see that its input was closed
+			// Closing stdin asks a member to exit, but a paused process can't react, so kill it.
+			c.kill(p)
 		}
 	}
 	for _, p := range started {

@@ -83,7 +83,8 @@ type demo struct {
 	pauses  []time.Duration
 }
 
-// Run runs the demo. It returns an error unless everything is as it should be.
+// Run runs the demo. It returns an error if a step fails, or if the members' counters don't match the acknowledged
+// increments.
 func Run(interrupted context.Context, o Options) error {
 	ctx, cancel := context.WithCancelCause(interrupted)
 	defer cancel(nil)
@@ -103,7 +104,8 @@ func Run(interrupted context.Context, o Options) error {
 	defer func() { d.cluster.stop(slices.Clone(d.cluster.members)...) }()
 	if o.UI {
 		if err = d.watch(ctx); interrupted.Err() != nil {
-			err = nil // Ctrl-C is the normal way to end the page
+			// With the web UI, the demo runs until Ctrl-C, so the interruption is not an error.
+			err = nil
 		}
 	} else {
 		err = d.run(ctx)
@@ -115,13 +117,15 @@ func Run(interrupted context.Context, o Options) error {
 	if err == nil && o.Serve {
 		d.serve(ctx)
 		if interrupted.Err() == nil {
-			err = context.Cause(ctx) // a member has ended by itself
+			// The user has not pressed Ctrl-C, so ctx was canceled because a member exited unexpectedly.
+			err = context.Cause(ctx)
 		}
 	}
 	if err != nil && interrupted.Err() == nil {
 		return fmt.Errorf("%w\ndata and logs of the members are in %s", err, dir)
 	}
-	d.cluster.stop(slices.Clone(d.cluster.members)...) // they write to dir until they have ended
+	// Stop the members before their directory is removed, because they write to it until they exit.
+	d.cluster.stop(slices.Clone(d.cluster.members)...)
 	if o.Keep {
 		d.printf("Data and logs of the members are in %s", dir)
 		return err
@@ -320,7 +324,7 @@ func (d *demo) serve(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// sleepUntil waits until the load has run for a time.
+// sleepUntil sleeps until the given time, measured from when the clients started to write.
 func (d *demo) sleepUntil(ctx context.Context, at time.Duration) error {
 	select {
 	case <-time.After(at - time.Since(d.load.start)):
@@ -332,7 +336,7 @@ func (d *demo) sleepUntil(ctx context.Context, at time.Duration) error {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// quantile returns, in milliseconds, the value below which the share q of all values lies.
+// quantile returns the q-quantile of the durations, in milliseconds. For example, q = 0.5 gives the median.
 func quantile(all []time.Duration, q float64) float64 {
 	if len(all) == 0 {
 		return 0

@@ -19,7 +19,7 @@ type ack struct {
 	acked time.Duration
 }
 
-// load is a number of clients that increment the counter concurrently, and what they were told.
+// load runs clients that increment the counter concurrently, and records their acknowledgements.
 type load struct {
 	start    time.Time
 	stopping chan struct{}

@@ -41,8 +41,9 @@ func (d *demo) restart(ctx context.Context, p *process) (err error) {
 	return nil
 }
 
-// awaitCompaction picks an index that the leader has applied after a member's death, and returns it once all other
-// members have compacted it. That may take long, so it fails only if a member stops making progress.
+// awaitCompaction waits until the dead member can catch up only from a snapshot. It reads the leader's applied index,
+// waits until all live members have compacted that entry, and returns the index. Compaction may take long, so the wait
+// times out only if a member stops making progress.
 func (d *demo) awaitCompaction(ctx context.Context, dead *process) (gone raft.Index, err error) {
 	err = await(ctx, "for a leader", func() bool {
 		_, leader := d.cluster.leader(ctx)

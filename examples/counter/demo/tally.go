@@ -10,14 +10,14 @@ import (
 // increment at a time. The function check, in contrast, examines a complete history after the clients have stopped.
 type tally struct {
 	mu sync.Mutex
-	// last has, for each client, the total in its latest acknowledgement.
+	// last[i] is the counter value that client i received for its latest increment.
 	last []int64
-	// next is the lowest total that is not accounted for. Every lower total was acknowledged, or is counted in the
-	// field twice.
+	// next is the lowest counter value that has not been checked yet. Each lower value was either returned to a client,
+	// or counted as a duplicate increment.
 	next int64
-	// told has the acknowledged totals from next on.
+	// told is the set of counter values that were returned to clients. Values below the field next are dropped.
 	told map[int64]bool
-	// recent has the acknowledgements of the last recentTime, and one earlier acknowledgement.
+	// recent holds the acknowledgements that are younger than recentTime, and the last one before them.
 	recent []ack
 	start  time.Time
 
@@ -36,28 +36,32 @@ func (t *tally) add(client int, a ack) {
 	defer t.mu.Unlock()
 	t.acked++
 	if a.total < t.next || t.told[a.total] {
-		t.lost++ // two increments led to the same total
+		// Two increments returned the same counter value, so one of them was lost.
+		t.lost++
 	} else {
 		t.told[a.total] = true
 	}
 	t.last[client] = a.total
 	for earliest := slices.Min(t.last); ; t.next++ {
 		if !t.told[t.next] && t.next >= earliest {
-			break // the acknowledgement with this total may still arrive
+			// Stop checking here: a response with the counter value t.next may still be on its way to a client.
+			break
 		}
 		if !t.told[t.next] {
-			t.twice++ // no client can get this total any more, so an extra increment was applied
+			// No client received the counter value t.next, and all have received higher values. So some increment was
+			// applied twice.
+			t.twice++
 		}
 		delete(t.told, t.next)
 	}
 	t.recent = append(t.recent, a)
 	first := slices.IndexFunc(t.recent, func(r ack) bool { return r.acked > a.acked-recentTime })
-	// Keep one acknowledgement that is older than recentTime, so that the pause which follows it can be measured.
+	// Drop old acknowledgements, but keep the last of them, so that the gap to the first recent one can be measured.
 	t.recent = t.recent[max(0, first-1):]
 }
 
-// read notes the counter that a member has returned. acked is how many increments were acknowledged
-// before the read.
+// read checks a counter value, total, that was read from a member. acked is the number of increments that were
+// acknowledged before the read. If total is lower, the difference counts as lost increments.
 func (t *tally) read(total, acked int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,7 +105,7 @@ func (t *tally) status() loadStatus {
 	return s
 }
 
-// lastAck returns when the newest acknowledgement came.
+// lastAck returns the time of the latest acknowledged increment, or now if there is none.
 func (t *tally) lastAck(now time.Duration) time.Duration {
 	if len(t.recent) == 0 {
 		return now

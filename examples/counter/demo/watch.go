@@ -90,7 +90,7 @@ func (w *watcher) handler() http.Handler {
 	})
 }
 
-// processStatus is what the page is told about a process.
+// processStatus describes a member's process in the JSON that is sent to the demo's web page.
 type processStatus struct {
 	ID    string `json:"id"`
 	Addr  string `json:"addr"`
@@ -155,8 +155,8 @@ func (w *watcher) status(out http.ResponseWriter, r *http.Request) {
 		}
 	}
 	load := w.tally.status()
-	// Report the number of acknowledgements from before the reads, because every total that was read must include
-	// those.
+	// Show the number of acknowledged increments from before the counters were read. A later number could exceed the
+	// counters, which would look like lost increments.
 	load.Acked, load.Totals = acked, read
 	out.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(out).Encode(map[string]any{
@@ -166,18 +166,20 @@ func (w *watcher) status(out http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// change asks a member for a change of the group, and returns its response to the page.
+// change handles the web page's requests for a membership change or a leadership transfer, by proxying them to a
+// member.
 func (w *watcher) change(out http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
 		http.Error(out, err.Error(), http.StatusBadRequest)
 		return
 	}
 	if w.send(out, r.Context(), r.URL.Path, r.PostForm) == http.StatusOK {
-		w.end(r.PostForm["remove"]) // they are no longer members
+		// Stop the processes of the members that the request has removed from the group.
+		w.end(r.PostForm["remove"])
 	}
 }
 
-// send sends a change to the first member that can carry it out.
+// send posts an admin request to one running member after another, and copies the first response to out.
 func (w *watcher) send(
 	out http.ResponseWriter, ctx context.Context, path string, form url.Values,
 ) (code int) {

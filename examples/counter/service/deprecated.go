@@ -10,8 +10,9 @@ import (
 // The first version of this example wrote JSON, and deduplicated increments itself. This file still reads that format,
 // because a state machine must always understand everything that its logs and snapshots may contain.
 
-// jsonState is a snapshot of the first version. A counter that has applied a JSON command keeps writing this state,
-// because a duplicate of the command may still follow in the log.
+// jsonState is the snapshot format of this example's first version, which deduplicated commands itself. Once a counter
+// has applied a command in the old JSON format, its snapshots include a jsonState, because a duplicate of that command
+// may still follow in the log.
 type jsonState struct {
 	Total    int64                  `json:"total"`
 	Sessions map[string]jsonSession `json:"sessions"`
@@ -43,17 +44,19 @@ func (c *Counter) decodeJSON(b []byte) (delta int64, err error) {
 	return command.Delta, nil
 }
 
-// appendJSON appends the JSON state, if there is one, to a snapshot. It comes after the total, so that programs which
-// read only the total ignore it.
+// appendJSON appends the legacy deduplication state, if any, to a snapshot. The JSON comes after the counter's value,
+// so that programs which read only the value ignore it.
 func (c *Counter) appendJSON(snapshot []byte) []byte {
 	if c.earlier == nil {
 		return snapshot
 	}
-	b, _ := json.Marshal(jsonState{c.total.Load(), c.earlier.Sessions}) // these types never fail
+	// Marshal can't fail for these types.
+	b, _ := json.Marshal(jsonState{c.total.Load(), c.earlier.Sessions})
 	return fmt.Appendf(snapshot, "\n%s", b)
 }
 
-// decodeSnapshot decodes a number, a JSON state, or both.
+// decodeSnapshot decodes a snapshot in any of its formats: the counter as a decimal number, the legacy JSON state, or
+// the number followed by the JSON.
 func decodeSnapshot(b []byte) (total int64, earlier *jsonState, err error) {
 	if at := bytes.IndexByte(b, '{'); at >= 0 {
 		earlier = &jsonState{}

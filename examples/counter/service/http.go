@@ -41,8 +41,8 @@ func (m *member) handler() http.Handler {
 // anybody authorizes every request: in this example, whoever reaches the port may do everything.
 func anybody(*http.Request) error { return nil }
 
-// newSession begins a session for a client, which numbers its increments in it. So the group can
-// tell an increment that was sent again from a new one.
+// newSession creates a client session, and responds with its ID. The client sends this ID and a sequence number with
+// each increment, so that the group can detect retries.
 func (m *member) newSession(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), RequestTimeout)
 	defer cancel()
@@ -162,7 +162,8 @@ func fail(w http.ResponseWriter, err error) {
 		raft.ErrNotElectable,
 	} {
 		if errors.Is(err, final) {
-			code = http.StatusConflict // all members would say the same
+			// Every member would return the same error, so tell the client not to retry.
+			code = http.StatusConflict
 		}
 	}
 	http.Error(w, err.Error(), code)

@@ -15,7 +15,9 @@ import (
 type Counter struct {
 	total    atomic.Int64
 	restored atomic.Uint64 // the last index of the latest restored snapshot, for Status
-	earlier  *jsonState    // nil, unless the data is of the first version; see deprecated.go
+	// earlier is the deduplication state of this example's first version. It is nil unless the log or the snapshot has
+	// data in that version's format. See deprecated.go.
+	earlier *jsonState
 }
 
 var _ fsm.StateMachine = (*Counter)(nil)
@@ -37,8 +39,8 @@ func (c *Counter) Apply(e raft.Entry) any {
 // Read returns the number.
 func (c *Counter) Read() (int64, error) { return c.total.Load(), nil }
 
-// Snapshot returns the state as it is now. No command is applied in the meantime, so a large state
-// machine only pins its state here, and returns an fsm.Saver that writes it later.
+// Snapshot captures the current state. Commands are blocked while it runs. So a state machine with a large state should
+// only take a point-in-time view here, and return an fsm.Saver that writes the view later.
 func (c *Counter) Snapshot() (fsm.Saver, error) {
 	return fsm.Bytes(c.appendJSON(fmt.Append(nil, c.total.Load()))), nil
 }

@@ -123,7 +123,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 }
 
-// Timeouts.
+// These timeouts limit how long a member spends on a request, and on shutting down.
 const (
 	RequestTimeout = 2 * time.Second  // for an increment or a read
 	ChangeTimeout  = 30 * time.Second // for a change of the membership: new members have to catch up
@@ -132,8 +132,8 @@ const (
 
 const httpPorts = 1000 // the offset from a member's Raft port to its HTTP port
 
-// HTTPAddr returns where a member serves clients by default. One rule for all members saves the
-// example a list of addresses.
+// HTTPAddr derives a member's default HTTP address from its Raft address, by adding a fixed offset to the port. So the
+// example needs no separate list of HTTP addresses.
 func HTTPAddr(addr string) string {
 	host, port, _ := net.SplitHostPort(addr)
 	n, _ := strconv.Atoi(port)

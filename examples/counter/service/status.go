@@ -10,25 +10,28 @@ import (
 
 // Status is what a member knows about the group, without asking the others.
 type Status struct {
-	ID       raft.PeerID `json:"id"`
-	Role     string      `json:"role"`
-	Term     raft.Term   `json:"term"`
-	Leader   raft.PeerID `json:"leader,omitempty"`
-	Applied  raft.Index  `json:"applied"`            // the index of the last applied entry
-	Removed  bool        `json:"removed,omitempty"`  // the member was removed from the group
-	Changing bool        `json:"changing,omitempty"` // the member leads, and a membership change is in progress
-	Members  []Member    `json:"members"`
-	First    raft.Index  `json:"first"`              // the index of the oldest entry in the log
-	Restored raft.Index  `json:"restored,omitempty"` // the last index of the latest restored snapshot
+	ID      raft.PeerID `json:"id"`
+	Role    string      `json:"role"`
+	Term    raft.Term   `json:"term"`
+	Leader  raft.PeerID `json:"leader,omitempty"`
+	Applied raft.Index  `json:"applied"`           // the index of the last applied entry
+	Removed bool        `json:"removed,omitempty"` // the member was removed from the group
+	// Changing is true on the leader while a membership change is in progress.
+	Changing bool       `json:"changing,omitempty"`
+	Members  []Member   `json:"members"`
+	First    raft.Index `json:"first"`              // the index of the oldest entry in the log
+	Restored raft.Index `json:"restored,omitempty"` // the last index of the latest restored snapshot
 }
 
 // Member is one member, as another one sees it.
 type Member struct {
-	ID    raft.PeerID `json:"id"`
-	Addr  string      `json:"addr"`            // for the other members
-	HTTP  string      `json:"http"`            // for clients
-	Vote  bool        `json:"vote"`            // false for a learner
-	Match raft.Index  `json:"match,omitempty"` // the member's last durable index, or 0 if unknown
+	ID raft.PeerID `json:"id"`
+	// Addr is the member's Raft address.
+	Addr string `json:"addr"`
+	// HTTP is the address at which the member serves clients.
+	HTTP  string     `json:"http"`
+	Vote  bool       `json:"vote"`            // false for a learner
+	Match raft.Index `json:"match,omitempty"` // the member's last durable index, or 0 if unknown
 }
 
 func (m *member) status(w http.ResponseWriter, _ *http.Request) {

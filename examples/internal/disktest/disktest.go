@@ -28,7 +28,7 @@ type Tally interface {
 // Open opens the tally at path, or creates it.
 type Open func(path string) (Tally, error)
 
-// Restore restores a backup on a running member, and starts the member again.
+// Restore tests that a backup can be restored on a running member, and that the restored state survives a restart.
 func Restore(t *testing.T, open Open) {
 	t.Parallel()
 	dir, ctx := t.TempDir(), t.Context()
@@ -48,7 +48,9 @@ func Restore(t *testing.T, open Open) {
 	_, err = m.node.Apply(ctx, []byte("ann"))
 	must(err)
 	must(m.node.Restore(ctx, &backup))
-	_, err = m.node.Snapshot(ctx) // fails if Restore has kept the applied index from the backup
+	// After a restore, the state machine must report the applied index that the library passed to it. This snapshot
+	// fails if it reports the older index that was stored inside the backup.
+	_, err = m.node.Snapshot(ctx)
 	must(err)
 	m.stop()
 
@@ -65,8 +67,8 @@ type member struct {
 	node  *node.Node
 }
 
-// start starts the member, and waits until everything is applied. The member takes many snapshots,
-// and keeps nothing in the log that they cover, so that most of the state is only in the tally.
+// start starts a single-member group, and waits until its log is applied. The member compacts its log often and
+// completely, so replaying the log can't hide that the state machine has lost data on disk.
 func start(dir string, open Open, machine func(Tally) fsm.StateMachine) (*member, error) {
 	tally, err := open(filepath.Join(dir, "tally"))
 	if err != nil {
@@ -90,12 +92,13 @@ func (m *member) stop() {
 	_ = m.tally.Close()
 }
 
-// kept wraps t so that Restore fails, which checks that the member starts from the state on disk.
+// kept wraps t in a state machine whose Restore always fails. Tests use it to check that a restarted member uses the
+// state on disk instead of restoring a snapshot.
 func kept(t Tally) fsm.StateMachine { return neverRestored{t} }
 
 type neverRestored struct{ Tally }
 
-// Restore fails the member.
+// Restore always returns an error, because a member whose state is already on disk must not restore a snapshot.
 func (neverRestored) Restore(fsm.SnapshotReader) error {
 	return errors.New("the state was restored, although it is on disk")
 }

@@ -15,23 +15,26 @@ import (
 )
 
 const (
-	rounds  = 20
-	pending = 50 // votes in flight: enough to form batches, and to leave unapplied entries
+	rounds = 20
+	// pending is the number of commands that the test keeps in flight. It is high enough that commands are batched, and
+	// that a kill leaves unapplied entries in the log.
+	pending = 50
 
 	dirVariable   = "DISKTEST_DIR"
 	roundVariable = "DISKTEST_ROUND"
 
-	// The child process prints these lines before it opens the state, and for each acknowledged vote.
+	// The child process reports its progress on stdout. It prints "opening" before it opens the database, and "counted"
+	// for each acknowledged command.
 	opening = "opening"
 	counted = "counted"
 )
 
-// name returns the name that gets the i-th vote of a round. No other vote is for it.
+// name returns the unique key that the i-th command of a test round increments.
 func name(round string, i int) string { return fmt.Sprintf("%s.%d", round, i) }
 
-// Kill repeatedly runs the calling test in a child process, as a single-member group that casts votes, and kills the
-// process at a random moment. At the end each name must have exactly one vote: none means that a command was lost, and
-// two that it was applied again after a restart.
+// Kill tests that a state machine on disk survives crashes. It repeatedly runs the calling test in a child process, as
+// a single-member group, and kills the process at a random moment. Each command increments the count of a different
+// name. So a final count of 0 means that the command was lost, and 2 that it was applied again after a restart.
 func Kill(t *testing.T, open Open) {
 	if dir := os.Getenv(dirVariable); dir != "" {
 		t.Fatal(vote(dir, os.Getenv(roundVariable), open))
@@ -52,8 +55,8 @@ func Kill(t *testing.T, open Open) {
 	}
 }
 
-// checkVotes checks a round in which the given number of votes was acknowledged. The following votes were in flight
-// when the process was killed, so any prefix of them may have been applied.
+// checkVotes checks the commands of one killed child process. Each acknowledged command must have been applied exactly
+// once. Of the commands that were still in flight, any prefix may have been applied.
 func checkVotes(t *testing.T, tally Tally, round string, acknowledged int) {
 	want := 1
 	for i := range acknowledged + pending {
@@ -103,7 +106,7 @@ func untilKilled(t *testing.T, dir, round string) (acknowledged int) {
 	return acknowledged
 }
 
-// vote runs a member that gives votes until the process is killed.
+// vote runs in the child process. It starts a member, and submits commands until the process is killed.
 func vote(dir, round string, open Open) error {
 	fmt.Println(opening)
 	m, err := start(dir, open, kept)

@@ -52,7 +52,7 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /tenants/{name}/jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no job has the ID 0
+		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // a malformed ID matches no job
 		job, err := ack.Do(r.Context(), tenant(r), id, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Queue is the replicated state of one tenant. It is that of examples/queue, unchanged.
+// Queue is the replicated state of one tenant. The code is an exact copy of the Queue in examples/queue.
 type Queue struct {
 	LastID uint64
 	Jobs   []Job `codec:",small"` // the oldest first
@@ -42,7 +42,7 @@ func (q *Queue) Enqueue(_ raft.Entry, payload string) (Job, error) {
 	return job, nil
 }
 
-// Claim hands out the oldest job that nobody holds, and holds it for a time.
+// Claim returns the oldest unclaimed job, and reserves it for the given duration.
 func (q *Queue) Claim(e raft.Entry, hold time.Duration) (Job, error) {
 	for i, job := range q.Jobs {
 		if job.ClaimedUntil.Before(e.Time) {
