@@ -9,18 +9,18 @@
 // operator's change, and then heals both. The test fails if:
 //
 //   - the history is not linearizable, or the members end in different states;
-//   - a member ends by itself, or serves too few calls after a round;
+//   - a member exits unexpectedly, or serves too few calls after a round;
 //   - memory, goroutines or descriptors grow on the member that is never killed.
 //
-// TestHosts does the same to processes that each run several groups in a node.Host. Traffic pauses
-// before each fault until groups sleep. Some are then woken during the fault, and the others have
-// to find a leader without any call. TestLongHosts plays every fault, for any length of time:
+// TestHosts does the same to processes that each run several groups in a node.Host. Before each fault, traffic pauses
+// until the idle groups stop their heartbeats. Requests wake some groups during the fault, and the others have to elect
+// a leader without any request. TestLongHosts injects every kind of fault, for any length of time:
 //
 //	JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run LongHosts -duration 20m -groups 12
 //
 // TestLongWitness runs a service on two machines and a witness, kills each, and replaces the
 // witness. TestWitnessCosts measures that group.
 //
-// A failure keeps the logs and directories of the members, and a picture of a wrong history. It
-// prints the command that repeats its faults; the timing of real processes can't be repeated.
+// A failed test keeps the members' logs and data directories, and a visualization of a non-linearizable history. It
+// prints a command that injects the same faults again, although the timing of real processes will differ.
 package chaos

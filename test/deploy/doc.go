@@ -1,3 +1,3 @@
-// Package deploy checks the files in the folder deploy with the programs that read them, as far as
-// those are installed. Package kubernetes runs the chart.
+// Package deploy validates the files in the repository's deploy directory by running the tools that consume them. Tools
+// that are not installed are skipped. The Helm chart is run by the tests in test/kubernetes.
 package deploy

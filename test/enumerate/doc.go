@@ -1,9 +1,9 @@
-// Package enumerate tests the disk of one member, log and snapshots together, against every state
-// that a loss of power can leave: before each operation that changes something, with each subset of
-// the changes that are not synced. Nothing is random, so the test always gives the same result.
+// Package enumerate tests that a member's log and snapshots recover from every state that a power loss can leave on
+// disk. It simulates a power loss before each operation that modifies the disk, once for each subset of the unsynced
+// changes that could survive. The test is deterministic. For a more thorough run, which takes half a minute:
 //
 //	go -C test test ./enumerate -deep
 //
-// adds a second loss of power at each step of every recovery, not only of some, and tries larger
-// sets of changes completely. That takes half a minute.
+// With -deep, every recovery is interrupted by a second power loss at each step; by default only some recoveries are.
+// The flag also raises the number of unsynced changes for which all subsets are tried.
 package enumerate

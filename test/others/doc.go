@@ -1,2 +1,2 @@
-// Package others holds this library against etcd's raft, see README.md. It has only tests.
+// Package others contains only tests, which compare this library with etcd's raft. See README.md.
 package others

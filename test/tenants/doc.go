@@ -8,13 +8,12 @@
 // bootstrapped, it gets no administrative command. The test fails if:
 //
 //   - the history of a tenant, with its creations and deletions, is not linearizable;
-//   - a process ends by itself, or stops serving a tenant;
+//   - a process exits unexpectedly, or stops serving a tenant;
 //   - a tenant does not end with three replicas in three zones;
-//   - a process or its directory keeps a replica that it should not have.
+//   - a process or its data directory keeps a replica that it should not have.
 //
-// TestLongEveryProcessIsEmptiedInTurn replaces each of three processes with an empty one, under
-// load and as soon as the probes allow it. No acknowledged write may be lost.
+// TestLongEveryProcessIsEmptiedInTurn replaces each of three processes with one that has an empty disk, under load. It
+// moves on to the next process as soon as all readiness probes pass. No acknowledged write may be lost.
 //
-// A failure prints the command that repeats its choices. The timing of real processes can't be
-// repeated.
+// A failed test prints a command that repeats its random choices, although the timing of real processes will differ.
 package tenants

@@ -1,7 +1,7 @@
-// Package tidy has tests that hold the source tree to its rules: who may import whom, where goroutines and clocks may
-// occur, what must be documented. The tests look for mistakes and set no size limits, so that no test ever makes
-// anybody shorten a sentence.
+// Package tidy has tests that lint the source tree. They check which packages may import each other, where goroutines
+// and clocks may be used, and what must be documented. They set no size limits, so that nobody has to shorten a
+// sentence to pass a test.
 //
-// There is one file for each rule. Each rule is also tested with a sample that breaks it, to show that the rule can
-// fail. A rule may be changed, or an exception added to its list, with a reason.
+// Each rule has its own file, and is also run on a sample that violates it, to show that the rule can fail. You may
+// change a rule or add an exception, if you state the reason.
 package tidy
