@@ -9,22 +9,21 @@ import (
 // dialect collects every difference between the two versions of the log format, and between the stores that use them.
 // No other code checks the format version.
 type dialect struct {
-	// The fields from version to maxEntries describe the on-disk format; see docs/internals/FORMAT.md.
+	// The first group of fields describes the on-disk format; see docs/internals/FORMAT.md.
 
 	version uint32
 	// lastKind is the highest known record kind. Higher kinds come from a later release.
 	lastKind byte
 
-	// cutsByIndex is true if a truncation record stores only an index. Replaying such a record requires the earlier
-	// entries, to look up the log's new last term; see the type barrier. If cutsByIndex is false, the record also
-	// stores that term.
+	// cutsByIndex is true if a truncation record stores only an index, and false if it also stores the term of the
+	// log's new last entry. Without that term, replay must look it up in earlier entries, so their segments must be
+	// kept; see segment_barrier.go.
 	cutsByIndex bool
-	// compactsAtOpening is true if compactions survive a restart. The first batch of each segment records how far each
-	// log was compacted, and replay applies that. If the field is false, compacted entries reappear after a restart, as
-	// long as their segments exist.
+	// compactsAtOpening is true if replay compacts each group's log as far as the checkpoint at the start of each
+	// segment says. Otherwise, compacted entries reappear after a restart if their segments still exist.
 	compactsAtOpening bool
-	// groupsInOrder is true if groups are numbered consecutively from 1, and the first batch of each segment must list
-	// them in that order.
+	// groupsInOrder is true if the numbers that identify groups on disk must be 1, 2, 3 and so on. The checkpoint at
+	// the start of each segment must then list the groups in that order.
 	groupsInOrder bool
 
 	// maxSegmentBytes limits the size of a segment file. Earlier releases can't read larger segments.
@@ -32,16 +31,19 @@ type dialect struct {
 	// maxEntries limits the number of uncompacted entries in one group's log. Earlier releases can't read longer logs.
 	maxEntries raft.Index
 
-	// The remaining fields tune the store for one group or for thousands.
+	// The remaining fields don't affect the format. They differ because Segments usually stores one group, and Shared
+	// stores thousands.
 
-	// spanBytes, if not 0, makes the in-memory index sparse: it stores one file position per group for about this many
-	// bytes, and readers scan forward from there. A sparse index requires cutsByIndex, because only that format starts
-	// a new batch for each truncation.
+	// spanBytes, if not 0, makes the in-memory index sparse. The index then stores one file position per group for
+	// about this many bytes, and readers scan forward from there.
+	//
+	// A sparse index requires cutsByIndex. Only that format keeps truncated entries and their replacements in separate
+	// batches, so that a scan can't confuse them.
 	spanBytes int64
 	// openSegments is how many complete segments stay open. Older segments are open only while they are being read.
 	openSegments int
-	// openings sets the minimum size of a new segment, as a multiple of the size of its first batch. That batch records
-	// the state of every group, so with many groups it could otherwise fill the whole segment.
+	// openings is the minimum size of a new segment, as a multiple of the size of the checkpoint at its start. The
+	// checkpoint grows with the number of groups, and could otherwise leave little space for entries.
 	openings int64
 	// isolatesDamage is true if a corrupt batch loses only the log of its own group. Otherwise the store fails to
 	// open, unless snapshots cover the corrupt segment.
@@ -69,7 +71,7 @@ var hostDialect = dialect{
 	isolatesDamage: true,
 }
 
-// cutBytes returns the size of the record that appendCut appends.
+// cutBytes returns the encoded size of a truncation record.
 func (d *dialect) cutBytes() int {
 	if d.cutsByIndex {
 		return recordHead + 8

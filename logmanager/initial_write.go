@@ -8,10 +8,10 @@ import (
 // InitialWrite returns the write that initializes a store before a member starts from it. needed is false if there is
 // nothing to write.
 //
-// A new log stores the parameter random as its unique ID; see [raft.Incarnation]. The ID must be durable before the
-// member first votes or acknowledges an entry.
+// A new log gets the given random number as its unique ID; see [raft.Incarnation]. The ID must be durable before the
+// member votes or acknowledges an entry.
 //
-// If the store is empty and the configuration first has voters, that configuration becomes entry 1 of term 0. The entry
+// If the store is empty and the given configuration has voters, the configuration becomes entry 1 of term 0. That entry
 // is identical on every member, so the logs agree on it as if a leader had sent it (§5.3, Log Matching).
 func InitialWrite(
 	group raft.GroupID, s *Stored, first raft.Configuration, random uint64,

@@ -69,11 +69,11 @@ type preparer struct {
 	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
 	// failures is logged.
 	failing bool
-	// durableAtProbe is the sequence number of the newest durable batch at the previous periodic check. raiseMarkIfIdle
-	// uses it to measure how busy the log is.
+	// durableAtProbe is the sequence number of the last synced batch when raiseMarkIfIdle last ran. Comparing it with
+	// the current number shows whether the log is idle.
 	durableAtProbe uint64
-	// durableAtRaise is the batch sequence number that raiseMarkIfIdle last tried to write to the watermark file. It
-	// prevents repeated attempts while the log is unchanged.
+	// durableAtRaise is the batch sequence number that the background goroutine last tried to record as durable in the
+	// WATERMARK file. The goroutine does not try again until the log has grown.
 	durableAtRaise uint64
 }
 
@@ -85,7 +85,8 @@ func (p *preparer) notify() {
 	}
 }
 
-// stopPreparer stops the background goroutines. No file may be removed afterwards.
+// stopPreparer stops the background goroutines. Don't delete segment files afterwards, because that may send on a
+// channel that stopPreparer closes.
 func (s *stream) stopPreparer() {
 	if p := &s.preparer; p.stop != nil {
 		close(p.stop)
@@ -94,13 +95,14 @@ func (s *stream) stopPreparer() {
 	}
 }
 
-// fillPause is the pause between two steps of filling the next segment with zeros. It limits the filling to 1 MiB a
-// second. A log that grows faster starts to use the segment before it is completely filled. That is acceptable: such a
-// log has large writes, which gain little from the zeros, and complete filling would double the bytes written.
+// fillPause throttles the zero-filling of the preallocated next segment to 1 MiB a second.
+//
+// If the log grows faster, it starts to use a partly filled segment. That is acceptable: zero-filling speeds up mainly
+// small writes, and filling every segment of a busy log would double the bytes written.
 const fillPause = 500 * time.Millisecond
 
-// probePause is the interval between two background checks. Each check measures the free disk space, which other
-// programs use too. If the log is nearly idle, the check also records the log's end in the watermark file.
+// probePause is how often the background goroutine measures the free disk space. At the same interval, it records in
+// the WATERMARK file how far an idle log is durable.
 const probePause = time.Second
 
 func (s *stream) prepareLoop() {
@@ -139,7 +141,7 @@ func (s *stream) prepareSome() (more bool) {
 	}
 	select {
 	case <-time.After(fillPause):
-	// End the pause early if the writer has started a new segment, or if old segments can be removed.
+	// Stop sleeping if there is new work: a segment to preallocate, or old segments to delete.
 	case <-s.preparer.wake:
 	case <-s.preparer.stop:
 		return false
@@ -147,7 +149,8 @@ func (s *stream) prepareSome() (more bool) {
 	return true
 }
 
-// Removed files are truncated in steps, one every freePause. At most maxFreeing files are queued for truncation.
+// The disk space of a deleted segment is freed gradually, by truncating its still open file once every freePause. At
+// most maxFreeing files wait in the queue for that.
 const (
 	freePause  = 25 * time.Millisecond
 	maxFreeing = 4
@@ -176,6 +179,7 @@ func (p *preparer) freeLoop() {
 		if pause() {
 			vfs.Shorten(file, freeBytes, freeBytes, pause)
 		}
-		_ = file.Close() // frees the remaining space
+		// The file is already unlinked, so closing it frees its remaining space.
+		_ = file.Close()
 	}
 }

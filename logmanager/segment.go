@@ -19,9 +19,9 @@ type SegmentOptions struct {
 	// MaxSegmentBytes limits the size of a file, unless a single entry needs more. The default is 64 MiB.
 	MaxSegmentBytes int64
 
-	// Salt is a random number that should be new each time the store is opened. The salts of the segments are derived
-	// from it. They prevent recovery from mistaking a command for a batch header. If Salt is 0, [OpenDir] generates
-	// one, and [OpenSegments] uses no salt.
+	// Salt is a random number that is mixed into the checksums of the log's batch headers. It keeps crash recovery from
+	// mistaking the bytes of a client's command for such a header. Use a new value each time the store is opened. If
+	// Salt is 0, [OpenDir] generates one, and [OpenSegments] uses no salt.
 	Salt uint64
 
 	// Covered returns the index up to which an intact snapshot covers a group's log. The log opens despite corrupt
@@ -29,7 +29,8 @@ type SegmentOptions struct {
 	// slow. By default, nothing is covered.
 	Covered func(raft.GroupID) raft.Index
 
-	// Holder describes this process in the error that another process gets when it finds the store locked.
+	// Holder is a description of this process, such as "member a of group g". If another process tries to open the
+	// locked store, its error includes this text.
 	Holder string
 	Logger *slog.Logger // by default, nothing is logged
 
@@ -60,14 +61,14 @@ func (o *SegmentOptions) complete() error {
 	return nil
 }
 
-// Segments is the default [Store]: one stream of batches for all groups, in files of fixed size. It needs 16 bytes of
-// memory for each 64 KiB of log, and also keeps the configuration entries in memory.
+// Segments is the default [Store]. It appends the writes of all groups to one sequence of preallocated files, called
+// segments. It needs 16 bytes of memory for each 64 KiB of log, and also keeps the configuration entries in memory.
 //
-// Load and Read see the effect of Write.Compact at once. [Segments.Prepare] later frees the space of the compacted
-// entries, in whole segments. It removes a segment once no group needs that segment or any older one.
+// Compacted entries disappear from Load and Read at once, but [Segments.Prepare] frees their disk space later. It
+// deletes a segment once no group needs that segment or any older one.
 type Segments struct {
-	// all implements the store. It uses version 1 of the format, which does not support Shared.Remove and
-	// Shared.Reclaim.
+	// Segments is a thin wrapper around a Shared store that uses format version 1. That version does not support
+	// Shared.Remove and Shared.Reclaim.
 	all Shared
 }
 
@@ -117,16 +118,15 @@ func (s *Segments) Read(
 	return s.all.Read(id, lo, hi, maxBytes, dst)
 }
 
-// Compact implements [BoundedStore]. It does nothing while a failed Write has left data in the buffer, because the
-// records that make a segment obsolete may not be durable yet.
+// Compact implements [BoundedStore]. It does nothing while an interrupted Write still has unsynced records. Compacting
+// then could delete a segment before the records that supersede it are durable.
 func (s *Segments) Compact(id raft.GroupID, to raft.Index) { s.all.Compact(id, to) }
 
-// Room implements [BoundedStore]. It returns the space left in the current segment, or the space available for the next
-// segment if that is larger. The two are not added, because a record is never split.
+// Room implements [BoundedStore]. It returns the space left in the current segment file or the space available for the
+// next one, whichever is larger. It does not return their sum, because an entry can't span two files.
 func (s *Segments) Room() int64 { return s.all.room() }
 
-// Close marks the end of the stream, unless a write has failed, and releases the files and the
-// lock.
+// Close records a clean shutdown in the log, unless a write has failed. It then closes the files and releases the lock.
 func (s *Segments) Close() error { return s.all.Close() }
 
 // Check implements [CheckedStore].

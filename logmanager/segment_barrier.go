@@ -6,24 +6,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps old segments from being removed while replay needs them to interpret a truncation.
+// This file keeps an old segment from being deleted while a truncation record in a newer segment depends on it.
 //
-// Each segment begins with the state of every group, including the term and index of its last entry. So replay can
-// normally start at any segment, once the earlier ones have no live entries. But a later record may truncate that last
-// entry. If truncation records store only an index (dialect.cutsByIndex), the term of the new last entry can then be
-// found only in an earlier segment.
+// Replay can normally start at any segment, because each begins with a checkpoint that has the term and index of every
+// group's last entry. But suppose that a later record truncates the log to before that entry. In format version 1, the
+// record has only an index (dialect.cutsByIndex). Replay then needs the older segment to find the term of the new last
+// entry.
 
-// barrier is a range (after, upTo] of segment numbers, none of which may become the log's oldest segment. The reason is
-// a truncation or reset record in segment upTo. It removes entries as far back as segment after, so it can't be
-// replayed without that segment.
+// barrier records that one segment can't be replayed without an older one. Segment number b.upTo has a truncation or
+// reset record that removes entries as far back as segment number b.after. So no segment in (b.after, b.upTo] may
+// become the oldest of the log.
 type barrier struct{ after, upTo uint64 }
 
-// barriers lists the ranges of segments at which replay can't start, sorted by the end of the range.
+// barriers lists the ranges of segments that can't be replayed without an older segment. It is sorted by the end of the
+// range.
 type barriers []barrier
 
-// addBarrier is called before a truncation or reset record removes g's entries after index last. If those entries begin
-// in an older segment, and replay needs that segment to interpret the record, addBarrier ensures that it is kept as
-// long as the record. last must be at least g.base.Index.
+// addBarrier must be called before a truncation or reset shortens g's log to the given index, which must be at least
+// g.base.Index. In format version 1, replaying that operation needs the segment with the first removed entry.
+// addBarrier keeps that segment from being deleted before the current one.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return
@@ -33,8 +34,8 @@ func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	}
 }
 
-// before returns the highest segment number, at most n, at which replay can start: one that lies in no barrier's range.
-// One backward pass over the sorted barriers is enough, because n only decreases.
+// before returns the highest segment number, at most n, from which the log can be replayed without any older segment.
+// One backward pass is enough, because the list is sorted and n only decreases.
 func (all barriers) before(n uint64) uint64 {
 	for _, b := range slices.Backward(all) {
 		if b.after < n && n <= b.upTo {
@@ -44,8 +45,8 @@ func (all barriers) before(n uint64) uint64 {
 	return n
 }
 
-// from drops the barriers that become obsolete when the segments numbered below first are removed, and returns the
-// rest.
+// from returns the dependencies between segments (barriers) that remain once the given segment is the oldest of the
+// log.
 func (all barriers) from(first uint64) barriers {
 	return slices.DeleteFunc(all, func(b barrier) bool { return b.upTo <= first })
 }

@@ -14,8 +14,9 @@ import (
 type direct struct {
 	segment *segment
 	file    vfs.DirectFile // nil if the segment is written through the page cache
-	tail    []byte         // the bytes of the last block, up to offset end
-	end     int64
+	// tail caches the segment's partly written last disk block, which the next append must write again.
+	tail []byte
+	end  int64
 }
 
 const (
@@ -23,9 +24,9 @@ const (
 	// page cache.
 	maxDirectBytes = 1 << 20
 
-	// The first write to a block also costs a write of file system metadata. When an append of at most smallBlocks
-	// reaches an unwritten block, it also zeroes the next aheadBlocks blocks, so that the following appends need no
-	// metadata write. For larger appends, the zeros would cost more than they save.
+	// The first write to a preallocated disk block is slow, because it also updates file system metadata. So a small
+	// append (up to smallBlocks) that reaches such a block also writes aheadBlocks of zeros, which spares the following
+	// appends that cost. For larger appends, the zeros would cost more than they save.
 	smallBlocks = 4
 	aheadBlocks = 48
 )
@@ -68,8 +69,8 @@ func (s *stream) writeDirect(seg *segment) (done bool, err error) {
 	return true, nil
 }
 
-// open switches to seg. If seg can't be opened for direct I/O, for instance for lack of a file descriptor, it is
-// written through the page cache.
+// open closes the previous segment, and opens seg for direct I/O. If that fails, for instance for lack of a file
+// descriptor, writes to seg fall back to the page cache.
 func (d *direct) open(files vfs.FS, seg *segment) {
 	d.close()
 	*d = direct{segment: seg}

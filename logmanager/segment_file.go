@@ -16,9 +16,10 @@ import (
 // segment is one file of the log.
 type segment struct {
 	number uint64
-	salt   uint32 // mixed into the checksums of batch headers; see batch
-	name   string // the path
-	size   int64
+	// salt is mixed into the checksums of batch headers, so that a client's command can't imitate a header.
+	salt uint32
+	name string // the path
+	size int64
 	// start is the segment's offset if all segment files were concatenated. Offset 0 is the segment that was oldest
 	// when the log was opened.
 	start  uint64
@@ -26,7 +27,8 @@ type segment struct {
 	file   vfs.File
 	// hasOpening is true once the segment has its first batch, which records the state of every group.
 	hasOpening bool
-	stale      bool // the file is reused: old bytes may follow the last batch
+	// stale is true if the file was recycled from an older segment, whose data may still follow the last batch.
+	stale bool
 
 	uncached atomic.Bool // the segment was opened for direct I/O
 
@@ -75,18 +77,19 @@ func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 	return number, number > 0 && segmentName(number) == digits
 }
 
-// segmentMaker creates segments under a temporary name, and publishes them when they are ready.
+// segmentMaker creates segment files under a temporary name, and renames them to log-N.seg when they are needed.
 //
-// Invariant: a file named log-N.seg has a durable header. Its space without batches is allocated, and contains zeros
-// or, in a reused file, old bytes.
+// Invariant: a file named log-N.seg has a durable header, and all of its space is allocated. The unused part contains
+// zeros, or old data if the file was recycled.
 type segmentMaker struct {
 	files     vfs.FS
 	dir       string
-	dirHandle vfs.Dir // the open handle of dir
+	dirHandle vfs.Dir
 	owner     identity
-	// salt is the random value from which each segment's checksum salt is derived; see SegmentOptions.Salt.
-	salt               uint64
-	firstSize, maxSize int64  // FirstSegmentBytes and MaxSegmentBytes
+	// salt is [SegmentOptions].Salt, the random seed for the checksums of batch headers.
+	salt uint64
+	// firstSize is the size of the first segment file. Later files double in size, up to maxSize.
+	firstSize, maxSize int64
 	next               uint64 // number of the next segment
 	size               int64  // planned size of the next segment
 	version            uint32
@@ -173,16 +176,16 @@ func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	return true, nil
 }
 
-// discard removes an unpublished segment.
+// discard closes and deletes a preallocated segment file that has not become part of the log.
 func (m *segmentMaker) discard(s *segment) error {
 	return errors.Join(s.file.Close(), m.files.Remove(s.name))
 }
 
-// publish renames a segment to its final name. The caller syncs the directory. After an error that wraps [ErrAgain],
-// the segment still has its temporary name.
+// publish renames a preallocated segment from its temporary name to its final name. The caller must sync the directory.
+// After an error that wraps [ErrAgain], the segment still has its temporary name.
 //
-// The file stays open where the system allows that, because there may be no descriptor to open it
-// again. Windows does not allow it.
+// The file stays open, because reopening it could fail for lack of file descriptors. Only on Windows, which can't
+// rename an open file, is it closed and reopened.
 func (m *segmentMaker) publish(s *segment) error {
 	err := m.rename(s)
 	if !errors.Is(err, vfs.ErrFileOpen) {
@@ -214,7 +217,7 @@ func (m *segmentMaker) current() string {
 	return path.Join(m.dir, segmentName(m.next-1)+segmentSuffix)
 }
 
-// setNext plans the segment that follows s. It gets the next number and twice the size, within the configured limits.
+// setNext sets the number and size of the segment that will follow s. The size doubles, within the configured limits.
 func (m *segmentMaker) setNext(s *segment) {
 	m.next = s.number + 1
 	m.size = min(max(2*s.size, m.firstSize), m.maxSize)

@@ -14,8 +14,9 @@ const (
 	segmentMagic   = "JRAFTLOG"
 	segmentVersion = 1
 	segmentHead    = 512 // bytes before the first batch
-	reusedAt       = 507 // offset of the reused flag in the segment header
-	saltAt         = 508 // offset of the salt in the segment header; zero means no salt
+	// reusedAt is the offset of the header byte that says whether the file was recycled from an older segment.
+	reusedAt = 507
+	saltAt   = 508 // offset of the salt in the segment header; zero means no salt
 
 	batchMagic = 0x3142464a // "JFB1"
 	batchHead  = 48
@@ -23,13 +24,12 @@ const (
 
 	recordHead = 9 // size, crc, kind
 
-	// closeBytes is the size of the batch that Close writes. It is kept free at the end of each
-	// segment.
+	// closeBytes is the space reserved at the end of each segment, so that Close can always record a clean shutdown.
 	closeBytes = batchHead + 16
 )
 
-// These are the kinds of record other than entries. Every record, including an entry's frame, begins with size, crc
-// and kind.
+// These are the values of the kind byte for records that are not log entries. All records, including entries, begin
+// with a size, a checksum and the kind byte.
 const (
 	recordTruncate  = 16
 	recordHardState = 17
@@ -48,8 +48,9 @@ type identity struct {
 	peer    raft.PeerID
 }
 
-// segmentSalt derives the salt of a segment from [SegmentOptions].Salt, with the finalizer of SplitMix64, so that one
-// segment's salt does not reveal the next one's. It returns 0 only if salt is 0.
+// segmentSalt derives a segment's checksum salt from [SegmentOptions].Salt and the segment's number. It hashes them
+// with SplitMix64, so that one segment's salt does not reveal the next one's. The result is 0 (no salt) only if the
+// given salt is 0.
 func segmentSalt(salt, number uint64) uint32 {
 	if salt == 0 {
 		return 0
@@ -60,18 +61,18 @@ func segmentSalt(salt, number uint64) uint32 {
 	return max(1, uint32((x^x>>31)>>32))
 }
 
-// encodeSegmentHead returns a segment's first bytes:
+// encodeSegmentHead returns the header of a segment file. The table gives each field's offset, name and type:
 //
 //	0   magic    "JRAFTLOG"
 //	8   version  uint32
 //	12  crc      uint32  of bytes 0..11; the first 16 bytes keep their meaning in every version
 //	16  crc      uint32  of bytes 20..511
-//	20  number   uint64  of the segment, from 1
-//	28  size     uint64  of the file
+//	20  number   uint64  the segment's number, starting at 1
+//	28  size     uint64  the size of the file
 //	36  lengths  uint8 of the cluster id, uint8 of the peer id
 //	38  cluster id, peer id, zeros
-//	507 reused   uint8   1: the file was another segment before
-//	508 salt     uint32  of the batches' heads; 0: none
+//	507 reused   uint8   1 if the file was recycled from an older segment
+//	508 salt     uint32  mixed into the checksums of batch headers; 0 means no salt
 func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	b := make([]byte, segmentHead)
 	copy(b, segmentMagic)
@@ -90,8 +91,8 @@ func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	return b
 }
 
-// readHead verifies the segment header b, and sets s.salt and s.stale from it. The header must have the given owner and
-// format version.
+// readHead verifies the segment header b, which must have the given owner and format version. It stores in s the
+// header's checksum salt, and whether the file was recycled.
 func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	name := s.name
 	if err := checkHead(name, b); err != nil {
@@ -167,21 +168,21 @@ func wrongOwner(name string, found, wanted identity) error {
 		raft.ErrWrongCluster, name, found.peer, found.cluster, wanted.peer, wanted.cluster)
 }
 
-// batch is the header of a batch of records:
+// batch is the header of a batch of records. The table gives each field's offset, name and type:
 //
 //	0   magic     uint32
 //	4   crc       uint32  of bytes 8..47, XOR the segment's salt
 //	8   segment   uint64  the number of the segment it was written to
-//	16  sequence  uint64  of the batch in the whole stream, from 1
-//	24  back      uint32  how many batches before it belong to the same append (one write, one sync)
-//	28  group     uint32  the number of the group; 0: the store itself
+//	16  sequence  uint64  the batch's number, counted across all segments from 1
+//	24  back      uint32  how many preceding batches were written and synced together with this one
+//	28  group     uint32  the number of the group, or 0 for the store's own records
 //	32  payload   uint32  bytes that follow, without padding
-//	36  records   uint32  in the payload
+//	36  records   uint32  the number of records in the payload
 //	40  crc       uint32  of payload and padding
 //	44  zero      uint32
 //
-// Clients don't know the salt, so they can't craft a command that passes for a header. Without a salt, an interrupted
-// append of such a command would look like corruption; see stream.checkEnd.
+// The random salt keeps clients from crafting a command that looks like a header. Recovery would take such a command in
+// a torn write for a later write, and report corruption; see stream.checkEnd.
 type batch struct {
 	segment, sequence     uint64
 	back, group           uint32
@@ -266,13 +267,13 @@ func recordBody(record []byte) ([]byte, bool) {
 // kind of record. A field marked "the rest" extends to the end of the body.
 //
 //	truncate    index uint64: this entry and all after it are removed
-//	hard state  term uint64, vote and incarnation (the rest, see raft.HardState.AppendVote)
+//	hard state  term uint64, the output of raft.HardState.AppendVote (the rest)
 //	group       number uint32, group id (the rest)
 //	state       number uint32, hard state's term uint64, base term and index uint64, last term and
-//	            index uint64, length of what follows uint8, vote and incarnation as above,
+//	            index uint64, the output of AppendVote with a uint8 length prefix,
 //	            group id (the rest)
 //	close       7 zeros
-//	reset       term uint64, index uint64: all entries are removed, the next one follows this one
+//	reset       term uint64, index uint64: all entries are removed, and the log continues after this entry
 func appendTruncate(b []byte, from raft.Index) []byte {
 	at := len(b)
 	b = binary.LittleEndian.AppendUint64(beginRecord(b, recordTruncate), uint64(from))
@@ -300,9 +301,10 @@ func appendGroup(b []byte, number uint32, id raft.GroupID) []byte {
 	return endRecord(append(b, id...), at)
 }
 
-// state is the content of a group's state record.
+// state is a checkpoint of one group: its hard state and the bounds of its log.
 type state struct {
-	number     uint32 // the group's number
+	// number identifies the group in batch headers, in place of its longer ID.
+	number     uint32
 	hard       raft.HardState
 	base, last raft.LogID
 }

@@ -6,7 +6,8 @@ import "github.com/jraft-go/jraft/internal/vfs"
 // So the space of a removed segment is freed in steps of freeBytes, where the system allows it.
 const (
 	freeBytes = 4 << 20
-	// ampleRoom is the free space below which removed files are freed at once instead of in steps.
+	// ampleRoom is the available disk space needed to free deleted segments gradually. With less, their space is freed
+	// at once.
 	ampleRoom = 1 << 30
 )
 
@@ -18,9 +19,12 @@ func (p *spares) removeFile(name string) error {
 	}
 	if file, err := files.Open(name); err == nil {
 		if _, ok := file.(vfs.Orphanable); ok {
-			defer p.free(file) // the open handle keeps Remove from freeing the space all at once
+			// Keep the file open while it is unlinked. Its disk space then stays allocated, and p.free can release it
+			// gradually.
+			defer p.free(file)
 		} else {
-			_ = file.Close() // nothing was written
+			// The file was not written to, so an error from Close is harmless.
+			_ = file.Close()
 		}
 	}
 	return files.Remove(name)
@@ -28,8 +32,8 @@ func (p *spares) removeFile(name string) error {
 
 func (p *spares) freesInSteps() bool { return p.freeLater != nil && p.room.Load() >= ampleRoom }
 
-// free closes a removed file, either now or after freeLoop has truncated it in steps. A file that is still reachable
-// elsewhere, such as through a hard link, is not truncated.
+// free releases the disk space of an open file that has been unlinked. If possible, it lets a background goroutine
+// truncate the file gradually. Otherwise, for instance if the file has another hard link, it just closes the file.
 func (p *spares) free(file vfs.File) {
 	o, ok := file.(vfs.Orphanable)
 	if !ok || !p.freesInSteps() || !o.Orphaned() || !p.freeLater(file) {

@@ -6,15 +6,18 @@ import (
 	"slices"
 )
 
-// list returns the sorted numbers of the segment files, and checks that they are consecutive. It also removes
-// preallocated segments that were never used. It can't tell whether the oldest segments are missing; the member detects
-// that by comparing the log's first entry with its snapshots.
+// list returns the sorted numbers of the segment files, and checks that they are consecutive. It also deletes unused
+// preallocated segments.
+//
+// The loss of the oldest segments looks like compaction here. The member detects it later, as a gap between its
+// snapshot and its log.
 func (s *stream) list() (numbers []uint64, err error) {
 	names, err := s.files.List(s.dir)
 	if err != nil {
 		return nil, storageError("list "+s.dir, err)
 	}
-	var first uint64 // the number of the first segment, or 0 while it is unknown
+	// first is the number of the oldest segment that still belongs to the log, or 0 while that is unknown.
+	var first uint64
 	var others []string
 	for _, name := range names {
 		if number, ok := parseSegmentName(name, segmentSuffix); ok {
@@ -56,8 +59,8 @@ func (s *stream) missing(number uint64) error {
 	return corrupt(name, 0, "the file is missing, but others of the log exist")
 }
 
-// retireAgain resumes an interrupted removal of the segments numbered below first. It only queues the files, which
-// are removed after the rest of the log has been verified.
+// retireAgain resumes a deletion of old segments that a restart has interrupted. It queues every segment with number <
+// first. The files are deleted only after the rest of the log has been verified.
 func (s *stream) retireAgain(names []string, first uint64) {
 	var list []*segment
 	for _, name := range names {

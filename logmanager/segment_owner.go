@@ -18,7 +18,8 @@ func OwnerOf(dir string) (cluster string, peer raft.PeerID, err error) {
 	return who.cluster, who.peer, err
 }
 
-// IsShared reports whether dir has a log for [OpenShared]. If [OwnerOf] fails, it returns false.
+// IsShared reports whether dir contains a log in the format of [Shared], rather than that of [Segments]. It returns
+// false if the log is missing or unreadable.
 func IsShared(dir string) bool {
 	_, version, err := identify(dir)
 	return err == nil && version == sharedVersion

@@ -49,8 +49,8 @@ func (r *reader) batches(group uint32, at int64, to raft.Index) error {
 	return nil
 }
 
-// batch appends the entries in the byte range [at, end) of one batch to r.entries. The parameter to is the last index
-// wanted.
+// batch decodes the entries in the byte range [at, end) of the segment, up to the given index, and appends them to
+// r.entries. The range must lie within one batch.
 func (r *reader) batch(at, end int64, to raft.Index) error {
 	for at < end && r.next <= to && !r.full {
 		b, err := r.read(at, int(min(raft.MinFrame, end-at)))

@@ -44,24 +44,25 @@ func (s *stream) recover() error {
 	if err := s.clearStale(); err != nil {
 		return err
 	}
-	if err := s.dirHandle.Sync(); err != nil { // the previous process may have renamed a segment without syncing the directory
+	// Sync the directory, because the previous process may have died just after renaming a segment.
+	if err := s.dirHandle.Sync(); err != nil {
 		return storageError("sync "+s.dir, err)
 	}
 	return s.raiseMark()
 }
 
-// streamEnd describes the last writes that recovery has found in the newest segment.
+// streamEnd describes how the newest segment ends when the log is opened: its last complete write, and any torn write
+// after it.
 type streamEnd struct {
 	lastAppendAt int64 // the offset at which the last complete append begins
-	// data is the content of the last append, as recovery read and verified it. Reading the append again would be
-	// unsafe: after a failed sync, the kernel may drop it from the page cache at any moment.
+	// data is a verified copy of the last complete write, which recovery may have to write again. Rereading it from the
+	// file would be unsafe: if its sync had failed, the kernel may drop it from the page cache at any moment.
 	data []byte
 	// tornEnd is where a trailing incomplete append ends. It equals stream.end if there is no such append.
 	tornEnd int64
 }
 
-// replayFrom replays the segments with these numbers. On error, at is the position in numbers of the segment that
-// failed.
+// replayFrom opens and replays the segments with the given numbers. On error, numbers[at] is the segment that failed.
 func (s *stream) replayFrom(numbers []uint64) (last streamEnd, at int, err error) {
 	w := window{minRead: scanBytes}
 	for i, number := range numbers {
@@ -102,7 +103,8 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 			return end, err
 		}
 		if valid && s.frontRemoved() && s.sequence == 0 {
-			s.sequence = h.sequence - 1 // older segments were removed, so accept the first sequence number found
+			// The log's earlier segments have been deleted, so its first batch may have any sequence number.
+			s.sequence = h.sequence - 1
 		}
 		if !valid || h.sequence != s.sequence+1 || h.padded() > seg.size-s.end-batchHead {
 			break
@@ -134,9 +136,9 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 	return end, err
 }
 
-// wasDurable reports whether the invalid batch h, at offset s.end of the last segment, is known to have been synced. If
-// so, it is corrupt rather than a torn write. The proof is either the watermark file, or a valid batch header from a
-// later write.
+// wasDurable distinguishes corruption from a torn write, for a batch h with a bad checksum at offset s.end. It returns
+// true if the batch was once synced, which means corruption. That is known if the WATERMARK file records the batch as
+// durable, or if a later write follows it.
 func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	if h.sequence <= s.mark.newest.sequence {
 		return true
@@ -145,8 +147,8 @@ func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	for at, next := s.end, *h; next.first() <= h.sequence; {
 		at += batchHead + next.padded()
 		if valid, _ := w.head(&next, at); !valid {
-			// No later write was found. A read error can be ignored here, because checkEnd scans the rest of the
-			// segment and reports it.
+			// No later write follows the damaged batch, so it may be a torn write. A read error can be ignored here,
+			// because checkEnd reads these bytes again and reports it.
 			return false
 		}
 	}
@@ -164,14 +166,15 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 //   - Nonzero bytes in the last segment are a torn append. But they are corruption if a batch of a later append
 //     follows, because an append begins only when the previous one is durable.
 //
-// checkEnd returns the offset at which the torn append ends. A recycled file also contains old data, so there the torn
-// append is recognized only by its valid batch headers.
+// checkEnd returns the offset at which the torn append ends. In a file that was recycled from an older segment, nonzero
+// bytes may just be old data. There, only batches with a valid header count as part of the torn append.
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		closed := s.clean && s.end > segmentHead
-		// A recycled file may still have old data on disk, although it reads as zeros. Keep it marked for zeroing if it
-		// is the last segment and the shutdown was not clean.
+		// The rest of the file reads as zeros. But after a crash, the zeros in a recycled last segment may be only in
+		// the page cache, with old data still on disk. In that case leave seg.stale set, so that they are written
+		// again.
 		seg.stale = seg.stale && last && !closed
 		return torn, err
 	}
@@ -223,12 +226,12 @@ func withoutZeros(b []byte) int {
 
 // rewriteEnd makes the end of the recovered log durable, before the member relies on it.
 //
-// The last complete append may exist only in the page cache, if the process was killed or its sync failed. Syncing
-// again is not enough, because some kernels report a failed sync only once. So rewriteEnd writes that append again,
-// unless the watermark proves it durable.
+// If the previous process was killed or its sync failed, its last complete write may exist only in the page cache.
+// Another sync is not enough: after a failed sync, some kernels report success without writing the data. So rewriteEnd
+// repeats the write, unless it is known to be durable.
 //
-// It also overwrites a torn append with zeros, so that the remains can't be mistaken for part of the next append. A
-// crash during rewriteEnd is harmless, because only the torn bytes change.
+// rewriteEnd also zeroes a torn write, so that the remains can't be mistaken for part of the next write. A crash during
+// rewriteEnd is harmless, because only the torn bytes change.
 func (s *stream) rewriteEnd(last streamEnd) error {
 	seg := s.last()
 	if last.tornEnd > s.end {

@@ -59,12 +59,13 @@ func (r *retired) park(s *segment) {
 
 func (s *segment) closeIfUnused() {
 	if s.parked && s.readers == 0 {
-		_ = s.file.Close() // a complete segment is already durable
+		// All of the segment's data has been synced, so an error from Close is harmless.
+		_ = s.file.Close()
 		s.file = nil
 	}
 }
 
-// closeLive closes a segment that is not retired.
+// closeLive closes the file of a segment that is still part of the log.
 func (r *retired) closeLive(s *segment) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +74,7 @@ func (r *retired) closeLive(s *segment) error {
 
 func (s *segment) closeFile() error {
 	if s.parked {
-		// This segment's file is open only during reads, and the last reader closes it.
+		// There is nothing to close. A parked segment's file is opened on demand, and closed by its last reader.
 		return nil
 	}
 	return s.file.Close()
@@ -107,7 +108,8 @@ func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares
 	return nil
 }
 
-// closeUnread closes the retired segments and returns them. It returns nil while any of them is being read.
+// closeUnread closes and returns the segments that are waiting to be deleted. While any of them is being read, it does
+// nothing and returns nil.
 func (r *retired) closeUnread() (list []*segment, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -140,11 +142,11 @@ func (r *retired) close() error {
 	return err
 }
 
-// removeSegments deletes the files of the segments in list. They must be closed, and be the oldest segments of the log.
-// The call may be retried after an error.
+// removeSegments deletes the given segments, which must be closed and be the oldest of the log. It may be retried after
+// an error.
 //
-// The removal must be atomic across crashes. So removeSegments first durably renames the newest of these files, giving
-// it retiredSuffix. Recovery ignores all segments up to a file with that suffix. The renamed file is deleted last.
+// A crash must remove either all of them or none. So the newest of them is first renamed to end in retiredSuffix, which
+// tells recovery to ignore that segment and all older ones. The renamed file is deleted last.
 func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {

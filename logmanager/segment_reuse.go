@@ -6,16 +6,18 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// With direct I/O, the file of a retired segment is reused for a new segment, because all its blocks have already
-// been written once. Its old batches can't be mistaken for new ones: their headers have another segment's number and
-// salt.
+// This file recycles the files of obsolete segments as new segments. With direct I/O, overwriting used disk blocks is
+// faster than writing newly allocated ones. The old data can't be mistaken for new data, because every batch header
+// depends on its segment's number and checksum salt.
 //
-// Only the last segment ever has old bytes after its batches. Releases that predate reuse treat those bytes as an
-// interrupted append, and remove them. In any other segment, old bytes would count as corruption.
+// Leftover data is zeroed before the log moves on to the next segment, because recovery tolerates it only in the last
+// one. There, releases without recycling take it for a torn write, and remove it.
 
-// reuse recycles the closed file of an obsolete segment as the next segment. If a next segment has already been
-// preallocated, reuse replaces it, unless it has been completely zero-filled. Only one such file is kept, so recycling
-// takes no extra space. If reuse returns false, the caller must delete the old file.
+// reuse tries to recycle the closed file of an obsolete segment as the log's next segment. If it returns false, the
+// caller must delete the file.
+//
+// Only one file is kept ready, so recycling takes no extra space. A preallocated file that is only partly zero-filled
+// is replaced; a completely filled one is kept.
 func (p *spares) reuse(old *segment) bool {
 	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false
@@ -69,7 +71,8 @@ func (m *segmentMaker) convert(old *segment) *segment {
 	return s
 }
 
-// clearStale durably zeroes the old bytes after the last batch, if the last segment is a reused file.
+// clearStale zeroes and syncs the unused part of the current segment, if its file was recycled and may still contain
+// old data.
 func (s *stream) clearStale() error {
 	seg := s.last()
 	if !seg.stale {

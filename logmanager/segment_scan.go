@@ -15,12 +15,12 @@ const (
 	RecordTruncate  RecordKind = "truncate"   // removes the entries from At.Index on; At.Term is not set
 	RecordReset     RecordKind = "reset"      // removes all entries; the log continues after At
 	RecordGroup     RecordKind = "group"      // begins the log of Group
-	// RecordState is a checkpoint of a group at the start of a segment file. It has the group's HardState, and its last
-	// entry in At.
+	// RecordState is a checkpoint of a group at the start of a segment file. Record.HardState is the group's hard
+	// state, and Record.At is its last entry.
 	RecordState RecordKind = "state"
 	RecordClose RecordKind = "close" // marks a clean shutdown of the store
 
-	// The following kinds of record occur only in a [Shared] log.
+	// Only the [Shared] store writes the following kinds of record; [Segments] does not.
 
 	// RecordRemove marks Group as removed. The record is repeated at the start of later segment files.
 	RecordRemove RecordKind = "remove"

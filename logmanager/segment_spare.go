@@ -11,23 +11,26 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// spares prepares the next segment, called the spare, ahead of time. The mutex is held while the spare is created or
-// a part of it is filled, so a Write that needs the spare waits for at most one such step.
+// spares preallocates the log's next segment file, called the spare, and fills it with zeros. It releases the mutex
+// after each chunk of zeros, so that a Write that needs the file never waits long.
 type spares struct {
 	mu    sync.Mutex
 	maker segmentMaker
 	// ready is the preallocated next segment, which still has its temporary name. It is nil if there is none.
 	ready *segment
-	// The files of the segments up to number purged are not recycled, because they may contain data of removed groups.
+	// purged is the number of the newest segment that may contain data of removed groups. That segment and older ones
+	// must be deleted, not recycled.
 	purged uint64
 	closed bool
 
 	// room estimates how many bytes of disk space are available for further segments; see Segments.Room.
 	room atomic.Int64
-	// copyRoom is how many bytes can be written in total on a nearly full copy-on-write file system, where even
-	// overwrites need new space. In all other cases, copyRoom is math.MaxInt64.
+	// copyRoom limits the free space that the store reports on a nearly full copy-on-write file system. Preallocation
+	// does not help there, because even overwrites need new blocks. Otherwise copyRoom is math.MaxInt64.
 	copyRoom atomic.Int64
-	reusing  atomic.Bool // direct I/O is in use, so retired files are reused
+	// reusing is true if the files of obsolete segments are recycled instead of deleted. That is done only with direct
+	// I/O.
+	reusing atomic.Bool
 
 	// freeLater queues a removed file to be truncated and closed, or returns false if the queue is full. It is nil in
 	// a store without background goroutines.
@@ -39,11 +42,12 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure updates p.room, the estimated disk space for further segments. It is the size of the preallocated next
-// segment or half of the free space, whichever is larger. Only half counts, because other programs use the disk too.
+// measure estimates the disk space that is available for new segments, and stores it in p.room. It counts only half of
+// the free space, because other programs use the disk too. The estimate is at least the size of the preallocated next
+// segment.
 //
-// cause is the error of the preceding write, if any. If it is ErrNoSpace, the free space counts as 0, because the
-// figure that the system reports ignores quotas.
+// cause is the error of the preceding write, if any. After ErrNoSpace the free space counts as 0, because the file
+// system may report free space although a quota is exhausted.
 func (p *spares) measure(cause error) {
 	room := p.maker.free()
 	if room != math.MaxInt64 { // math.MaxInt64 means unknown
@@ -92,7 +96,8 @@ func (p *spares) prepare() (more bool, err error) {
 	return more, err
 }
 
-// take returns the next segment under its final name, with a size of at least atLeast bytes.
+// take returns a new segment that is ready for appends. It uses the preallocated file if that has the given minimum
+// size, and otherwise creates a file.
 func (p *spares) take(atLeast int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -118,7 +123,8 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 		if errors.Is(err, ErrAgain) {
 			p.ready = s
 		} else {
-			_ = s.file.Close() // a failed publish may have closed the file already
+			// Ignore the error, because the failed attempt to rename the file may have closed it already.
+			_ = s.file.Close()
 		}
 		return nil, err
 	}
@@ -130,7 +136,7 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 	return s, nil
 }
 
-// close closes the file of the spare segment. The file is removed when the store is next opened.
+// close closes the preallocated next segment, if there is one. Its file is deleted when the store is next opened.
 func (p *spares) close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

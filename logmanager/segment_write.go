@@ -41,8 +41,8 @@ func (s *stream) write(batch []Write) error {
 	return nil
 }
 
-// interrupt records err as the result of a Write, and returns it. Any error but [ErrAgain] fails the store permanently.
-// After ErrAgain, the retry resumes at the position s.done; everything before it is already buffered or durable.
+// interrupt ends a failed Write, and returns err. After [ErrAgain], the caller may retry the Write, which continues
+// where it stopped. Any other error fails the store permanently.
 func (s *stream) interrupt(err error) error {
 	s.failed = err
 	if errors.Is(err, ErrAgain) {
@@ -51,13 +51,12 @@ func (s *stream) interrupt(err error) error {
 	return err
 }
 
-// step is the position at which an interrupted Store.Write resumes. writes counts the elements of its batch that are
-// completely buffered. Within the following element, part says whether the hard state, reset and truncation are
-// buffered, and entries counts the buffered entries.
+// step records how much of its input a call of Store.Write has encoded, so that a retry after ErrAgain can continue
+// from there.
 type step struct {
-	writes  int
-	part    part
-	entries int
+	writes  int  // the number of writes that are completely encoded
+	part    part // the last encoded part of the current write: its hard state, reset or truncation
+	entries int  // the number of encoded entries of the current write
 }
 
 type part uint8
@@ -113,8 +112,8 @@ func (s *stream) reserve(number uint32, n int) error {
 	return nil
 }
 
-// rotate starts a new segment with space for a record of n bytes. The buffer is made durable in the old segment
-// before the new segment gets its final name.
+// rotate starts a new segment with space for a record of n bytes. It first syncs all buffered writes to the old
+// segment, so that only the newest segment can ever end in a torn write.
 func (s *stream) rotate(n int64) error {
 	if err := s.flush(); err != nil {
 		return err
@@ -132,8 +131,8 @@ func (s *stream) rotate(n int64) error {
 	s.push(seg)
 	s.end, s.opening = segmentHead, segmentHead+s.content.openingBytes()
 	s.preparer.notify()
-	// Check whether the previous segment can now be removed. It may have no live entries, and the new segment repeats
-	// the state of every group.
+	// Schedule a check for deletable segments. The new segment begins with a checkpoint of all groups, so older
+	// segments are now needed only if they have uncompacted entries.
 	s.mayRetire = true
 	return s.raiseMark()
 }
@@ -209,8 +208,8 @@ func (s *stream) writeCached(seg *segment) error {
 // batch as corruption, and not as an interrupted write. Every segment reserves space for this batch.
 func (s *stream) writeClose() error {
 	if s.fresh() {
-		// An empty segment needs no shutdown record. It was started only after all earlier batches were durable, so it
-		// already proves that they are complete.
+		// Skip the shutdown record in an empty segment. The record only serves to prove that all earlier writes were
+		// synced, and the existence of a new segment proves the same.
 		return nil
 	}
 	s.beginBatch(0)

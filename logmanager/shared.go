@@ -10,25 +10,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Shared is the log of a Host: a [Store] for thousands of groups, in version 2 of the format. Unlike in [Segments], a
-// group can be removed, an idle group does not prevent the removal of old segments (see [Shared.Reclaim]), and a
-// corrupt batch affects only its own group. The in-memory index takes 16 bytes for each write of entries, until they
-// are compacted or moved.
+// Shared is a [Store] for the thousands of groups of a node.Host. It uses version 2 of the log format, and differs from
+// [Segments] in three ways. A group can be removed. An idle group does not prevent the deletion of old segments; see
+// [Shared.Reclaim]. A corrupt batch affects only its own group.
 //
-// Only the goroutine that calls Write calls Admit, Remove, Reclaim, Purge, Compact, Room and Check.
+// Each write of entries takes 16 bytes in the in-memory index, until the entries are compacted or Reclaim copies them.
+//
+// Admit, Remove, Reclaim, Purge, Compact, Room and Check may be called only by the goroutine that calls Write.
 type Shared struct {
 	stream
 
 	// mu guards the state that readers see, all of which is durable. It is never held during I/O.
-	mu       sync.RWMutex
-	visible  map[raft.GroupID]*sharedGroup // readers look only at sharedGroup.durable
-	readable []*segment                    // oldest first
+	mu sync.RWMutex
+	// visible has the groups that Load and Read can see. Those methods may access only a group's durable field.
+	visible map[raft.GroupID]*sharedGroup
+	// readable lists the segments that concurrent readers may use, oldest first.
+	readable []*segment
 	// notes maps each durably removed group to the note that was passed to Remove.
 	notes map[raft.GroupID]string
 
 	// The fields below belong to the goroutine that writes.
 
-	groups     []*sharedGroup // in a deterministic order
+	// groups lists all groups. Unlike the maps, it can be iterated in a deterministic order.
+	groups     []*sharedGroup
 	byID       map[raft.GroupID]*sharedGroup
 	byNumber   map[uint32]*sharedGroup
 	lastNumber uint32
@@ -40,8 +44,8 @@ type Shared struct {
 	purge      purge
 	admitted   map[raft.GroupID]projectedLog // scratch space for Admit
 
-	// oldestNeeded caches the position in s.segments of the oldest segment that some group still needs. retireFront
-	// computes it. It need not be recomputed until entries are removed from a group that needs this segment.
+	// oldestNeeded is the index in s.segments of the oldest segment that some group still needs. It saves a scan of all
+	// groups when one group drops entries: nothing can be deleted unless that group needed this segment.
 	oldestNeeded int
 }
 
@@ -50,26 +54,28 @@ var (
 	_ CheckedStore = (*Shared)(nil)
 )
 
-// sharedGroup is the writer's view of a group, including changes that are not durable yet.
+// sharedGroup is the state of one group as the goroutine that calls Write sees it, including changes that are not
+// synced yet.
 type sharedGroup struct {
 	groupLog
 	// durable is the version of the group's log that readers see. It excludes changes that are not synced yet.
 	// Shared.mu guards it.
 	durable groupLog
 
-	id      raft.GroupID
-	slot    int  // the group's position in Shared.groups
-	dirty   bool // the group is in Shared.dirty
+	id   raft.GroupID
+	slot int // the group's position in Shared.groups
+	// dirty is true if the group has changes that readers don't see yet, and is therefore listed in Shared.dirty.
+	dirty   bool
 	removed bool
 
-	// skipping is true if replay has missed a batch of the group. Replay then ignores the group's records until it
-	// finds one with the complete state.
+	// skipping is true during replay if earlier records of the group are corrupt, or were in deleted segments. Replay
+	// then ignores the group's records up to its next checkpoint.
 	skipping bool
-	// damagedIn is the number of the segment in which a corrupt batch of this group was found, or 0 if there is none.
-	// It is reset to 0 once a new segment records that the group's log is lost.
+	// damagedIn is the number of the segment with a corrupt batch of this group, or 0 if there is none. That segment is
+	// kept as evidence until a newer segment's checkpoint marks the group's log as lost, which resets the field.
 	damagedIn uint64
-	// unreadable is set if Reclaim has failed to read the group's entries for copying. Reclaim does not try again until
-	// some of the entries have been removed.
+	// unreadable is true if a read error has prevented copying the group's entries out of an old segment. The copy is
+	// not retried until some of the group's entries have been removed.
 	unreadable bool
 }
 
@@ -108,16 +114,17 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 	return nil
 }
 
-// Prepare is like [Segments.Prepare].
+// Prepare deletes obsolete segment files, and preallocates the next one; see [Segments.Prepare].
 func (s *Shared) Prepare() error { return s.prepare() }
 
-// Close is like [Segments.Close].
+// Close records a clean shutdown, and releases the files and the lock; see [Segments.Close].
 func (s *Shared) Close() error { return s.close() }
 
 // Check implements [CheckedStore].
 func (s *Shared) Check() error { return s.check() }
 
-// electionBytes is the space reserved for each group. It is enough for three elections.
+// electionBytes is the disk space reserved per group, so that the group can still elect a leader on a full disk. It
+// covers the writes of three elections.
 const electionBytes = 1 << 10
 
 // Room implements [BoundedStore], for all groups together. The result excludes space that is reserved so that every
@@ -142,7 +149,7 @@ func (s *Shared) Load(id raft.GroupID) (Stored, error) {
 	}, l.damage
 }
 
-// view returns the durable log of a group, and the segments that its extents refer to.
+// view returns a consistent view for a reader: the in-memory index of a group's durable entries, and the segment files.
 func (s *Shared) view(id raft.GroupID) (groupLog, []*segment) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -159,8 +166,8 @@ func (s *Shared) Groups() []raft.GroupID {
 	return slices.Sorted(maps.Keys(s.visible))
 }
 
-// GroupBytes returns the encoded size of a group's entries. The result is an estimate if a write has been only partly
-// compacted or truncated.
+// GroupBytes returns the encoded size of a group's entries. Sizes are tracked per write, not per entry, so the result
+// may be an estimate after a compaction or truncation.
 func (s *Shared) GroupBytes(id raft.GroupID) int64 {
 	l, _ := s.view(id)
 	return l.bytes()
@@ -170,12 +177,12 @@ func (s *Shared) GroupBytes(id raft.GroupID) int64 {
 type Usage struct {
 	Groups   int // the number of groups, not counting removed groups
 	Segments int // the number of files, not counting the preallocated next one or those about to be removed
-	// Bytes is the total size of the files that the field Segments counts.
+	// Bytes is the total size of the segment files in use.
 	Bytes     int64
 	LiveBytes int64 // the sum of [Shared.GroupBytes]
 }
 
-// Usage adds up the sizes of all groups and segments.
+// Usage returns the number of groups and segment files in the log, and their total sizes.
 func (s *Shared) Usage() Usage {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -208,7 +215,8 @@ func (s *Shared) publish() {
 	for _, g := range s.dirty {
 		switch {
 		case g.removed:
-			// If a group with the same id has been created since, a later iteration of this loop adds it again.
+			// Deleting by ID is safe even if the group has been recreated: the new group comes later in s.dirty, and is
+			// added then.
 			delete(s.visible, g.id)
 		case g.durable.number == 0:
 			s.visible[g.id] = g

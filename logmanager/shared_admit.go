@@ -7,9 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Admit filters batch in place, and returns the writes that are consistent with their groups' logs. It first calls
-// refuse for each inconsistent write, and for all later writes of the same group. This keeps a bug in one member from
-// failing Write for all groups. Don't call Admit again for a batch that is retried after [ErrAgain].
+// Admit removes invalid writes from batch, in place, and returns the rest. This keeps a bug in one group from making
+// Write fail for all groups.
+//
+// A write is invalid if it is inconsistent with its group's log, or follows an invalid write of the same group. Admit
+// calls refuse for each such write before removing it. Don't call Admit again for a batch that is retried after
+// [ErrAgain].
 func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write {
 	defer clear(s.admitted)
 	var refused []int
@@ -45,13 +48,14 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 type projectedLog struct {
 	term       raft.Term
 	base, last raft.LogID
-	// runs has the terms of the entries. The slice shares its array with the real log, so its capacity is clipped to
-	// make append copy it.
+	// runs has the terms of the entries. It starts as an alias of groupLog.runs with its capacity clipped, so that
+	// appending to it can't change the original.
 	runs runs
 	err  error // if not nil, all further writes of the group are rejected
 }
 
-// projectLog returns the current state of g. For a new group, g is nil.
+// projectLog returns a summary of g's log, against which writes can be validated without changing g. g is nil if the
+// group does not exist yet.
 func projectLog(id raft.GroupID, g *sharedGroup) projectedLog {
 	if g == nil {
 		return projectedLog{err: id.Validate()}

@@ -9,14 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file handles corruption that is found during replay.
+// This file handles corruption that is found while the log is replayed at startup.
 //
-// A batch header names its group, and has its own checksum. So if dialect.isolatesDamage is set, a corrupt payload
-// affects only that group, which loses its log up to that batch. Replay ignores the group's records until it finds the
-// group's complete state again: at the start of a segment, or in a copy that Reclaim has made. Nothing is lost if the
-// missing entries were compacted, copied, or covered by a snapshot.
+// The Shared store confines a corrupt batch to one group (dialect.isolatesDamage). It can do so because the batch's
+// header names the group, and has its own checksum. Replay skips that group's records up to its next checkpoint, or up
+// to a complete copy of its log. The group loses nothing if the missing entries were compacted, copied to a newer
+// segment, or covered by a snapshot.
 //
-// Without isolatesDamage, replay can only skip the oldest segments entirely; see replayCovered.
+// The Segments store can only skip its oldest segments entirely; see replayCovered.
 
 func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	if !s.dialect.isolatesDamage {
@@ -36,7 +36,7 @@ func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	return true
 }
 
-// markLost marks g's log as lost because of the batch that is being replayed.
+// markLost records that g's log is corrupt at the current replay position, and makes replay skip g's following records.
 func (s *Shared) markLost(g *sharedGroup, why string) {
 	s.noteShrinking(g)
 	g.skipping, g.damagedIn = true, s.last().number
@@ -99,10 +99,11 @@ func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (streamE
 	return streamEnd{}, failure
 }
 
-// undoReplay discards the replayed state, and leaves the store empty.
+// undoReplay resets the in-memory state after a failed replay, so that replay can start again at a later segment.
 func (s *Shared) undoReplay() {
 	for _, seg := range s.segments {
-		_ = s.retired.closeLive(seg) // replay has written nothing, so an error of Close is harmless
+		// The segment was only read, so an error from Close is harmless.
+		_ = s.retired.closeLive(seg)
 	}
 	s.segments, s.end, s.sequence, s.clean = nil, 0, 0, false
 	s.groups, s.dirty, s.barriers, s.lastNumber = nil, nil, nil, 0
@@ -110,8 +111,8 @@ func (s *Shared) undoReplay() {
 	clear(s.byNumber)
 }
 
-// allCovered reports whether every group has a snapshot that reaches the start of its replayed log, so that the skipped
-// segments are not needed.
+// allCovered is called after replay has skipped corrupt old segments. It reports whether each group has a snapshot that
+// covers its entries in those segments.
 func (s *Shared) allCovered() bool {
 	return !slices.ContainsFunc(s.groups, func(g *sharedGroup) bool {
 		return s.covered(g.id) < g.base.Index

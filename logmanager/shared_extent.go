@@ -5,30 +5,32 @@ import (
 	"sort"
 )
 
-// extent is an element of a group's in-memory log index. It gives the disk position of consecutive entries in one
-// segment. They end where the next extent begins; on disk, truncated entries may follow them.
+// extent says where a range of one group's consecutive entries is stored in a segment. The range ends before the first
+// entry of the group's next extent. On disk, truncated entries may follow it.
 //
-// If the index is dense, the extent points directly at adjacent entries in one batch. If it is sparse (see
-// dialect.spanBytes), the extent points at a batch header, and the reader scans forward from there, skipping the
-// batches of other groups.
+// In the Shared store, an extent points directly at entries that are adjacent on disk. In the Segments store, whose
+// index is sparse (dialect.spanBytes), it points at a batch header from which readers scan forward for the group's
+// entries.
 //
 // With many groups there is nearly one extent per entry. To save memory, the fields store only the low bits of their
 // values, which is enough for a log of 256 TiB.
 type extent struct {
-	first low48 // the index of the extent's first entry
-	at    low48 // the extent's offset in the whole stream; see segment.start
-	// before is the running total of the group's entry bytes (groupLog.added) at the start of this extent. The
-	// difference to the next extent's total is this extent's size.
+	// first is the Raft index of the first entry in this range.
+	first low48
+	// at is the byte offset of the entries, counted as if all segment files were concatenated.
+	at low48
+	// before is the total size of the group's entries that precede this range, modulo 2^32. Subtracting it from the
+	// next range's value gives the size of this range.
 	before uint32
 }
 
-// offset returns the position in seg's file at which the entries of x begin. If they are in another segment, the result
-// is at least seg.size.
+// offset returns the offset in seg's file at which this range of entries begins. If the range is in another segment,
+// the result is at least seg.size.
 func (x *extent) offset(seg *segment) int64 { return int64(distance(seg.start, x.at.value())) }
 
 func (x *extent) isIn(seg *segment) bool { return x.offset(seg) < seg.size }
 
-// in returns the position in segments of the segment that contains the extent.
+// in returns n such that segments[n] contains this range of entries.
 func (x *extent) in(segments []*segment) int {
 	at := segments[0].start + uint64(x.offset(segments[0]))
 	return sort.Search(len(segments), func(n int) bool { return segments[n].start > at }) - 1
@@ -47,5 +49,5 @@ func (l *low48) value() uint64 {
 	return uint64(binary.LittleEndian.Uint32(l[:])) | uint64(binary.LittleEndian.Uint16(l[4:]))<<32
 }
 
-// distance returns to - from, even if only the low 48 bits of one of them are known.
+// distance returns (to - from) modulo 2^48, so either argument may have been truncated to 48 bits.
 func distance(from, to uint64) uint64 { return (to - from) & (1<<48 - 1) }

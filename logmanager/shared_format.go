@@ -10,16 +10,17 @@ import (
 // batches and most records are the same as in version 1.
 const sharedVersion = 2
 
-// The records that version 2 adds, and their bodies:
+// Format version 2 adds these kinds of record. The table lists the fields of each record's body. A field marked
+// "the rest" extends to the end of the body.
 //
-//	cut        term, index uint64: the entries after this one are removed; replaces truncate
-//	remove     length of the group id uint8, group id, note (the rest)
+//	cut        term, index uint64: truncates the log after this entry; replaces recordTruncate
+//	remove     length of the group id uint8, group id, note (the rest): removes the group
 //	move       term, index uint64: a copy of the group's log begins, with the entry after this one
 //	move more  term, index uint64: the copy continues after this entry
-//	lost       number uint32, group id (the rest): in place of the state of a damaged group
+//	lost       number uint32, group id (the rest): marks the group's log as corrupt in a segment's checkpoint
 //
-// The entries after a move record in the same batch belong to the copy. A state record after them
-// closes the move: only then does the copy replace the group's log.
+// A move copies a group's entries to the end of the log, so that old segments can be deleted. The copied entries follow
+// the move record in the same batch. They replace the originals only when a final recordState completes the move.
 const (
 	recordCut      = 22
 	recordRemove   = 23

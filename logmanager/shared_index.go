@@ -15,17 +15,19 @@ type groupLog struct {
 	configurations []raft.Entry
 	damage         error // why the log is lost, or nil if it is intact
 
-	extents     []extent
-	extentBytes int64 // the total size of the frames in extents
+	extents []extent
+	// extentBytes is the total encoded size of the entries that the extents point to.
+	extentBytes int64
 	// added is the running total of the encoded sizes of the appended entries, modulo 2^32. Compaction does not reduce
 	// it. Only differences between its values are used.
 	added uint32
-	// lastExtentEnd decides whether a new entry needs its own element in extents. An entry that is stored at or before
-	// this offset is covered by the last element. Offsets count across segments; see segment.start.
+	// lastExtentEnd is the byte offset up to which the last element of extents reaches. A new entry that starts beyond
+	// it gets a new element. The offset counts as if all segment files were concatenated.
 	lastExtentEnd uint64
 }
 
-// firstOf returns the first index of extent n. If n is past the last extent, it returns the log's next index.
+// firstOf returns the Raft index of the first entry in l.extents[n]. If n is out of range, it returns the index after
+// the log's last entry.
 func (l *groupLog) firstOf(n int) raft.Index {
 	if n >= len(l.extents) {
 		return l.last.Index + 1
@@ -33,7 +35,7 @@ func (l *groupLog) firstOf(n int) raft.Index {
 	return l.last.Index - raft.Index(distance(l.extents[n].first.value(), uint64(l.last.Index)))
 }
 
-// bytesOf returns the size of the frames in extent n.
+// bytesOf returns the encoded size of the entries that l.extents[n] points to.
 func (l *groupLog) bytesOf(n int) int64 {
 	after := l.added
 	if n+1 < len(l.extents) {
@@ -42,7 +44,7 @@ func (l *groupLog) bytesOf(n int) int64 {
 	return int64(after - l.extents[n].before)
 }
 
-// extentOf returns the position of the extent that contains entry i, which must exist.
+// extentOf returns n such that l.extents[n] has the disk location of entry i. The entry must be in the log.
 func (l *groupLog) extentOf(i raft.Index) int {
 	return sort.Search(len(l.extents), func(n int) bool { return l.firstOf(n) > i }) - 1
 }
@@ -87,8 +89,8 @@ type place struct {
 	batch, frame int64
 }
 
-// extend adds entry e, which is stored at position p, to the group's in-memory index. If spanBytes is not 0, the index
-// records only one position for about that many bytes.
+// extend adds entry e, stored at disk position p, to the group's in-memory index. A nonzero spanBytes makes the index
+// sparse: the position is recorded only if it is more than spanBytes after the last recorded one, or in a new segment.
 func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	size, start := e.FrameBytes(), p.segment.start
 	at := start + uint64(p.frame)
@@ -108,7 +110,8 @@ func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	}
 	l.last = e.ID()
 	if e.Kind == raft.EntryConfiguration {
-		if own, _, err := raft.DecodeFrame(e.AppendFrame(nil)); err == nil { // decoding a freshly encoded frame can't fail
+		// Make a deep copy of the entry by encoding and decoding it, which can't fail.
+		if own, _, err := raft.DecodeFrame(e.AppendFrame(nil)); err == nil {
 			l.configurations = append(l.configurations, own)
 		}
 	}
@@ -147,7 +150,8 @@ func (l *groupLog) compact(to raft.Index) {
 	n := l.extentOf(to + 1)
 	l.extentBytes -= l.sumBytes(0, n)
 	if l.extents = l.extents[n:]; 8*n >= len(l.extents) {
-		l.extents = slices.Clone(l.extents) // copy only when that frees enough memory to be worthwhile
+		// Enough elements were dropped to make it worth copying the rest, so that the old array can be freed.
+		l.extents = slices.Clone(l.extents)
 	}
 	l.base = l.idAt(to)
 	l.runs = l.runs.compact(to, l.last.Index)
@@ -156,7 +160,7 @@ func (l *groupLog) compact(to raft.Index) {
 	})
 }
 
-// sumBytes returns the size of the frames in l.extents[from:to].
+// sumBytes returns the encoded size of the entries that l.extents[from:to] point to.
 func (l *groupLog) sumBytes(from, to int) (sum int64) {
 	for n := from; n < to; n++ {
 		sum += l.bytesOf(n)

@@ -11,21 +11,21 @@ import (
 // segments can be freed, one group at a time. The copy may take many steps and span segments, while the group keeps
 // appending. It has no effect until its final record is written, so it can be abandoned at any point, even by a crash.
 type move struct {
-	// group is the group whose entries Reclaim is copying, or nil if no copy is in progress.
+	// group is the group whose entries are being copied out of old segments, or nil if no copy is in progress.
 	group *sharedGroup
 	copy  groupLog
 }
 
-// These limits bound one step of [Shared.Reclaim], which delays the writes of all groups.
+// These constants limit how much one call of [Shared.Reclaim] copies out of old segments. No group can write during
+// that call.
 const (
 	stepBytes = 1 << 20
-	// stepExtents limits how many separate file ranges one call of Reclaim copies, because each may need its own disk
-	// read.
+	// stepExtents limits how many separate byte ranges are copied out of old segments at a time, because each may need
+	// its own disk read.
 	stepExtents = 256
 )
 
-// budget limits the disk reads of one operation. It counts the bytes and the separate file ranges (extents) that may
-// still be read.
+// budget is how much an operation may still read from disk, in bytes and in separate byte ranges (extents).
 type budget struct{ bytes, extents int }
 
 func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
@@ -63,7 +63,7 @@ func (s *Shared) moveSome() error {
 	return nil
 }
 
-// prefetchMoves starts to read ahead the entries that the next step will copy.
+// prefetchMoves asks the OS to read ahead the entries that are about to be copied out of the oldest segment.
 func (s *Shared) prefetchMoves(left budget) {
 	for _, g := range s.plan.moves {
 		if left.spent() {
@@ -84,8 +84,8 @@ func (m *move) begin(g *sharedGroup, after raft.LogID) {
 	m.copy.reset(after)
 }
 
-// readForMove reads the next entries of the group that Reclaim is copying to the end of the log. It deducts them from
-// the budget left.
+// readForMove reads the next entries to be copied from old segments to the end of the log. It subtracts the amount read
+// from the given budget.
 func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
 	g, next := s.move.group, s.move.copy.last.Index+1
 	n := g.extentOf(next)
@@ -98,8 +98,8 @@ func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
 	return r.entries, nil
 }
 
-// addCopy adds one batch of copied entries to the buffer. It completes the move if the copy has reached the group's
-// last entry.
+// addCopy appends entries that were read from old segments to the write buffer, as one batch. Once the group's last
+// entry has been copied, the copies replace the originals.
 func (s *Shared) addCopy(entries []raft.Entry) error {
 	m, g := &s.move, s.move.group
 	size := idRecordBytes + stateBytes(g.id, &g.state)
@@ -127,8 +127,8 @@ func (s *Shared) addCopy(entries []raft.Entry) error {
 	return nil
 }
 
-// finishMove is called when all of a group's entries have been copied to the end of the log. It points the group's
-// index at the copies, so that the old segments can be freed.
+// finishMove is called when all of a group's entries have been copied to the end of the log. It makes the group use the
+// copies, so that the segments with the originals can be deleted.
 func (s *Shared) finishMove() {
 	g, l := s.move.group, s.move.copy
 	l.number, l.hard, l.damage = g.number, g.hard, g.damage

@@ -2,31 +2,34 @@ package logmanager
 
 import "slices"
 
-// This file erases the data of removed groups from the disk.
+// This file implements purging, which erases the data of removed groups from the disk.
 //
-// Such data may remain in any segment up to the one that records the removal, and in recycled segment files. So a purge
-// first starts a new segment in a clean file. It then lets [Shared.Reclaim] free all segments up to the one with the
-// removal record. The purge's progress is not stored: if it is unfinished at a restart, replay finds the removal record
-// again.
+// Such data may be in any segment that was written before the removal, or left over in a recycled file. A purge
+// therefore starts a new segment in a clean file. [Shared.Reclaim] then copies the other groups' entries out of the
+// affected segments, so that those can be deleted.
+//
+// A purge stores no progress. If a restart interrupts it, the record of the removal is still in the log, and shows that
+// a purge is needed.
 
 // purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
-	// removedIn is the newest segment that records the removal of a group. Purge resets it to 0.
+	// removedIn is the number of the segment that records the latest removal of a group. It is 0 if no group was
+	// removed since the last purge was requested.
 	removedIn uint64
-	// requested is the newest segment that Purge has asked to delete. It is set only until the purge begins, which
-	// requires starting a new segment.
+	// requested is nonzero between a call of Purge and the start of the work. It is the number of the newest segment
+	// that must be deleted.
 	requested uint64
 	// upTo is the newest segment that the running purge must delete.
 	upTo uint64
 }
 
-// Purge makes later calls of [Shared.Reclaim] and [Shared.Prepare] delete every file that may contain entries of a
-// removed group. The live entries of other groups in those files must be copied first, so the purge is postponed
-// while the disk is nearly full. Purge reports whether a group was removed since the last call. If a restart
+// Purge schedules the deletion of every file that may contain entries of a removed group. It reports whether a group
+// was removed since the last call. Later calls of [Shared.Reclaim] and [Shared.Prepare] do the work. They must first
+// copy the other groups' entries out of those files, so they wait while the disk is nearly full. If a restart
 // interrupts the purge, call Purge again.
 //
-// Purge does nothing, and returns false, while the files contain a group's corrupt log. Starting a new segment would
-// make the loss of that log permanent, although the files may be readable again after a restart.
+// While the files contain corrupt data of some group, Purge does nothing and returns false. The data may be readable
+// again after a restart, but a purge would record the group's log as permanently lost.
 func (s *Shared) Purge() bool {
 	p := &s.purge
 	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }
@@ -37,8 +40,8 @@ func (s *Shared) Purge() bool {
 	return true
 }
 
-// beginPurge begins to erase the data of removed groups. It ensures that the current and the next segment file contain
-// none of that data, and schedules the older segments for deletion.
+// beginPurge starts to erase the data of removed groups. It switches the log to a segment file that has none of that
+// data, keeps old files from being recycled, and schedules them for deletion.
 func (s *Shared) beginPurge() error {
 	if err := s.spares.stopReusing(s.purge.requested); err != nil {
 		return err
@@ -59,8 +62,8 @@ func (s *Shared) beginPurge() error {
 // space.
 func (s *Shared) purging() bool { return s.segments[0].number <= s.purge.upTo }
 
-// stopReusing keeps the files of the segments up to number upTo from being recycled, because they may contain a removed
-// group's data. If the preallocated next segment is a recycled file, stopReusing deletes it.
+// stopReusing prevents segments with number <= upTo from being recycled as new segments, because they may contain a
+// removed group's data. It also deletes a file that has already been recycled, but is not in use yet.
 func (p *spares) stopReusing(upTo uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

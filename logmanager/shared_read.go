@@ -8,10 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// gapBytes is the largest gap between two extents that a reader reads across, to save a system call.
+// gapBytes is the largest gap between two byte ranges that are still fetched with a single read, to save a system call.
 const gapBytes = 2 << 10
 
-// Read is like [Segments.Read]. Its cost does not depend on what other groups have written.
+// Read appends a group's entries from lo to hi to dst; see [Segments.Read]. It seeks directly to the entries, so its
+// cost does not depend on how much other groups have written.
 func (s *Shared) Read(
 	id raft.GroupID, lo, hi raft.Index, maxBytes int, dst []raft.Entry,
 ) ([]raft.Entry, error) {
@@ -25,7 +26,9 @@ func (s *Shared) Read(
 				lo, l.base.Index+1, raft.ErrCompacted)
 		}
 		r := reader{maxBytes: maxBytes, next: lo, hi: min(hi, l.last.Index), entries: dst}
-		if lo < r.hi && s.dialect.spanBytes == 0 { // a sparse index is read sequentially, and needs no prefetching
+		// Prefetch the entries, which may be scattered. With a sparse index (spanBytes > 0) that is unnecessary,
+		// because the file is scanned sequentially.
+		if lo < r.hi && s.dialect.spanBytes == 0 {
 			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
 		}
 		err := s.collect(&r, &l, segments)
@@ -35,19 +38,18 @@ func (s *Shared) Read(
 		if !errors.Is(err, raft.ErrCompacted) {
 			return dst, err
 		}
-		// A segment was removed during the read. Retry with the current index, because the entries may have been copied
-		// to a newer segment.
+		// A segment was deleted during the read. Look the entries up again, because they may have been copied to a
+		// newer segment.
 	}
 }
 
-// prefetchExtents bounds the reads that one call of Read starts ahead of time.
+// prefetchExtents limits how many separate byte ranges one call of Read asks the OS to read ahead.
 const prefetchExtents = 4096
 
-// prefetch starts to read ahead those entries from lo to hi that were written with direct I/O. They may be scattered,
-// and the disk is much faster if it gets all requests at once.
+// prefetch asks the OS to read ahead the entries from lo to hi, because a disk serves scattered reads much faster if it
+// gets them all at once. It does so only for segments written with direct I/O, whose data is not in the page cache.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	// last and covered are the segment and the end offset of the previous prefetch request. They prevent requesting a
-	// range twice.
+	// Remember the segment and end offset of the previous prefetch request, to avoid requesting a range twice.
 	var last *segment
 	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
@@ -93,15 +95,15 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	return nil
 }
 
-// span reads the entries that element n of l's index covers. It is for a sparse index, which gives only a starting
-// offset, so it scans the batches from there.
+// span reads the entries of l.extents[n] when the in-memory index is sparse. Such an index has only a starting offset,
+// so span scans the file from there.
 func (r *reader) span(l *groupLog, n int) error {
 	r.minRead = windowBytes
 	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
 }
 
-// extents reads the group's entries in the current segment, starting with element n of l's index. It is for a dense
-// index, which gives the exact byte ranges of the entries.
+// extents reads the group's entries from the current segment, starting at l.extents[n]. It is used when the in-memory
+// index has the exact byte ranges of the entries, so that no scanning is needed.
 func (r *reader) extents(l *groupLog, n int) error {
 	var covered int64
 	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {
@@ -120,8 +122,8 @@ func (r *reader) extents(l *groupLog, n int) error {
 	return nil
 }
 
-// readEnd returns the offset in seg at which a single read that begins at extent n should end. The read includes nearby
-// later extents, up to entry hi.
+// readEnd merges the byte range l.extents[n] with the ranges that closely follow it in seg, so that one read can fetch
+// them all. It stops at entry hi, and returns the offset at which that read ends.
 func (l *groupLog) readEnd(seg *segment, n int, hi raft.Index) int64 {
 	first := l.extents[n].offset(seg)
 	end := first + l.bytesOf(n)

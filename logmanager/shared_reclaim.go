@@ -8,21 +8,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Reclaim does one step towards freeing the oldest segment, if the log has grown to more than twice
-// its live entries plus two segments. A step copies up to 1 MiB of entries to the end of the log,
-// whether their groups run or not. Call it after each Write and Remove, now and then while idle,
-// and again while more is true. It costs next to nothing if there is nothing to do.
+// Reclaim does one step of garbage collection. It copies up to 1 MiB of live (uncompacted) entries to the end of the
+// log, so that the oldest segment can be deleted. That works for stopped groups too. Copying starts when the log
+// exceeds twice the size of its live entries, plus two segments.
 //
-// The returned groups, largest first, should take a snapshot and drop their trailing entries. They all have entries in
-// the oldest segment. Normally only groups that are too large to be worth copying are returned. Smaller groups may be
-// returned too if the disk is nearly full, or if the live entries fill 64 segments. If a large group takes no snapshot,
-// its entries are copied once the log exceeds three times its live entries plus four segments. The caller must not
-// change the slice.
+// Call Reclaim after each Write and Remove, periodically while idle, and again whenever it returns more == true. It is
+// very cheap if there is nothing to do.
+//
+// The result lists groups with entries in the oldest segment, largest first. Each should take a snapshot and compact
+// its log up to that snapshot. The caller must not change the slice. Normally the list has only groups that are too
+// large to be worth copying. It may include smaller groups if the disk is nearly full, or if the live entries fill 64
+// segments. If a large group takes no snapshot, it is copied after all, once the log exceeds three times its live
+// entries plus four segments.
 //
 // After an error, the store has failed. A lack of space is not an error: the step is postponed.
 func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	s.updatePlan()
-	// A Write has failed halfway with ErrAgain. Don't write anything else until it has been retried.
+	// If a Write has stopped halfway with ErrAgain, write nothing else until the caller has retried it.
 	if s.done != (step{}) {
 		return s.plan.snapshot, false, s.failed
 	}
@@ -39,19 +41,22 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	return s.plan.snapshot, len(s.plan.moves) > 0, nil
 }
 
-// plan lists the groups whose entries must be copied, and those that should take a snapshot, to free the oldest
-// segment. Computing it visits all groups, so it is cached. It is recomputed when a segment is started or removed, when
-// entries are removed from a group, and when the free space halves or doubles.
+// plan says how to free the oldest segment: which groups' entries to copy out of it, and which groups to ask for a
+// snapshot.
+//
+// The plan is cached, because computing it visits all groups. It is recomputed when a segment is started or deleted,
+// when a group drops entries, and when the free space halves or doubles.
 type plan struct {
 	valid bool
-	// room is the disk space that was available for copying entries when the plan was computed.
+	// room is the available disk space at the time of planning. The plan is recomputed when that space halves or
+	// doubles.
 	room     int64
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the number of the newest segment that has received an ordinary write, as opposed to copies made by
-	// Reclaim. Reclaim copies entries only out of older segments, or it would copy its own copies forever. atHorizon is
-	// true if no older segment is left.
+	// horizon is the number of the segment that was current at the last Write. Garbage collection copies entries only
+	// out of older segments, so that it can't keep copying its own output in an idle log. atHorizon is true if no older
+	// segment is left.
 	horizon   uint64
 	atHorizon bool
 }
@@ -59,8 +64,8 @@ type plan struct {
 const (
 	// moveOverhead is the maximum number of bytes of metadata that Reclaim writes when it copies a group's entries.
 	moveOverhead = 300
-	// crowdedSegments is how many segments the live entries may fill before groups are asked to snapshot early. With
-	// thousands of groups, the per-group thresholds alone would allow a log that takes an hour to open.
+	// crowdedSegments is how many segments the uncompacted entries may fill before groups are asked to take snapshots
+	// early. If thousands of groups each waited for their own snapshot threshold, the log could take an hour to open.
 	crowdedSegments = 64
 )
 
@@ -68,7 +73,8 @@ const (
 // of small logs, which is assumed to be cheaper than asking for a snapshot.
 func (s *Shared) smallBytes() int64 { return s.spares.maker.maxSize / 16 }
 
-// fullSegmentBytes returns the size of a segment once segments have reached their full size.
+// fullSegmentBytes returns the size at which new segments stop growing. That is the configured maximum, unless the
+// checkpoint at the start of each segment requires more.
 func (s *Shared) fullSegmentBytes() int64 { return max(s.spares.maker.maxSize, 2*s.opening) }
 
 func (s *Shared) updatePlan() {
@@ -108,7 +114,8 @@ func (s *Shared) makePlan() {
 			cost += g.bytes() + moveOverhead
 		}
 	}
-	// Copy the entries of all planned groups or of none, because a partly emptied segment can't be freed.
+	// Copy nothing if the oldest segment is too recent, or if the disk lacks space for all of the copies. Copying only
+	// some entries would not free the segment.
 	if p.atHorizon || cost > p.room {
 		p.moves = nil
 	}
@@ -135,11 +142,11 @@ func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 	return live, holders
 }
 
-// oldestSegmentOf returns the position of the oldest segment that a group needs.
+// oldestSegmentOf returns the index in s.segments of the oldest segment that g still needs.
 func (s *Shared) oldestSegmentOf(g *sharedGroup) int {
 	switch {
-	// Keep the segment with the group's corrupt batch. It is the only evidence of the loss, so without it the group
-	// would look intact after a restart.
+	// If the group has a corrupt batch, keep that batch's segment. Otherwise a restart would find no corruption, and
+	// would take the incomplete log for intact.
 	case g.damagedIn > 0:
 		return int(g.damagedIn - s.segments[0].number)
 	case len(g.extents) > 0:
@@ -156,7 +163,8 @@ func (s *Shared) retireFront() {
 	}
 	s.oldestNeeded = n
 	for n > 0 && !s.segments[n].hasOpening {
-		n-- // the log must begin with an opening batch, which has the state of all groups
+		// Keep one more segment, because the oldest remaining segment must begin with a checkpoint of all groups.
+		n--
 	}
 	front := s.segments[0].number
 	if n = int(s.barriers.before(front+uint64(n)) - front); n == 0 {

@@ -10,8 +10,8 @@ import (
 
 const (
 	maxNoteBytes = 64 << 10
-	// maxTombstoneBytes bounds the tombstones, which are repeated at the start of every segment. It is enough for
-	// about 10,000 removed groups.
+	// maxTombstoneBytes limits the total size of the records that mark groups as removed, because every new segment
+	// repeats them. It is enough for about 10,000 groups.
 	maxTombstoneBytes = 2 << 20
 )
 
@@ -77,7 +77,8 @@ func (s *Shared) Removed() []raft.GroupID {
 	return slices.Sorted(maps.Keys(s.notes))
 }
 
-// tombstones is the writer's view of the removed groups, including removals that are not durable yet.
+// tombstones tracks the removed groups, including removals that are not synced yet. Only the goroutine that calls Write
+// uses it.
 type tombstones struct {
 	notes map[raft.GroupID]string
 	order []raft.GroupID // oldest first
@@ -100,7 +101,7 @@ func (t *tombstones) drop(id raft.GroupID) {
 	}
 	delete(t.notes, id)
 	t.bytes -= removeBytes(id, note)
-	// Remove id from t.order by shifting the older elements up. That costs nothing if id is the oldest.
+	// Delete id from t.order by shifting the elements before it, so that deleting the first element copies nothing.
 	copy(t.order[1:], t.order[:slices.Index(t.order, id)])
 	t.order, t.dirty = t.order[1:], append(t.dirty, id)
 }

@@ -17,7 +17,8 @@ func (s *Shared) replayAll(numbers []uint64) (streamEnd, error) {
 	if err != nil {
 		return last, err
 	}
-	// If the log ends while Reclaim was copying a group's entries, discard the incomplete copy.
+	// The store may have stopped while it was copying a group's entries out of old segments. Discard such an incomplete
+	// copy.
 	s.move = move{}
 	return last, s.settleDamage()
 }
@@ -26,14 +27,17 @@ func (s *Shared) replayAll(numbers []uint64) (streamEnd, error) {
 type sharedBatch struct {
 	*Shared
 	number uint32
-	g      *sharedGroup // nil if the group is not declared yet, or if the batch belongs to no group
-	at     int64        // the offset of the current record
-	opens  bool         // the batch is the first of its segment
+	// g is the group that the batch belongs to. It is nil until replay has seen the record that creates the group, and
+	// for the store's own batches.
+	g     *sharedGroup
+	at    int64 // the offset of the current record
+	opens bool  // the batch is the first of its segment
 	// listed counts the groups seen so far in a segment's first batch, which must list every group.
 	listed int
-	// extends is true once a log entry has been replayed from this batch.
+	// extends is true once this batch has appended an entry to its group's log.
 	extends bool
-	// copying is true if the following entries in the batch are copies made by Reclaim, rather than new entries.
+	// copying is true if the batch's following entries are not new, but were copied here so that old segments could be
+	// deleted.
 	copying bool
 	// seen describes the current record for the callback of Scan. If its Kind stays empty, the record is not reported.
 	seen Record
@@ -104,8 +108,8 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 	return n, nil
 }
 
-// declared adds and returns the group that the first record of payload declares. It returns nil if that record is not
-// a valid declaration.
+// declared replays the record that creates a group (recordGroup), and returns the new group. It returns nil unless
+// payload begins with a valid record of that kind.
 func (s *Shared) declared(number uint32, payload []byte) *sharedGroup {
 	n, kind, ok := recordSize(payload)
 	if !ok || kind != recordGroup {
@@ -159,17 +163,17 @@ func (b *sharedBatch) applyStoreRecord(kind byte, body []byte) bool {
 	return false
 }
 
-// listedGroup looks up a group that is listed in the checkpoint at the start of a segment. In the oldest segment, it
-// creates the group. In later segments, the group must already be known. It returns nil if the listing is inconsistent
-// with the log.
+// listedGroup returns a group that is named in the checkpoint at the start of a segment. The oldest segment's
+// checkpoint creates its groups; later checkpoints may name only known groups. The result is nil if the checkpoint
+// contradicts the log.
 func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	b.listed++
 	b.seen.Group = id
 	if len(b.segments) == 1 {
 		g := b.addIfNew(number, id)
 		if g != nil {
-			// The group's earlier records were in segments that have been deleted, so take its state from this
-			// segment's checkpoint.
+			// The group's earlier records were in segments that have been deleted. This flag makes replay adopt the
+			// state in this segment's checkpoint, instead of verifying it.
 			g.skipping = true
 		}
 		return g
@@ -181,9 +185,8 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	return g
 }
 
-// takeCompaction handles base, the last compacted entry of g according to the checkpoint at the start of a segment.
-// Depending on the format, it compacts g's log or only checks base. It returns false if base is inconsistent with the
-// log.
+// takeCompaction replays the compaction point (base) that a segment's checkpoint records for g. Format version 2
+// compacts g's log up to that entry; version 1 only validates it. The result is false if base contradicts the log.
 func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	switch {
 	case b.dialect.compactsAtOpening:
@@ -194,9 +197,8 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	return g.idAt(base.Index) == base
 }
 
-// resume reports whether g's replayed state matches a state record from the disk. If replay has missed records of g,
-// there is nothing to compare. resume then adopts the record's state, with a log that is empty after the record's last
-// entry.
+// resume reports whether g's replayed state matches a checkpoint from the disk. If g's earlier records were corrupt or
+// deleted, resume first resets g to the checkpoint's hard state and last entry.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard
@@ -205,8 +207,8 @@ func (g *sharedGroup) resume(said *state) bool {
 	return g.hard == said.hard && g.last == said.last && g.last.Term <= g.hard.Term
 }
 
-// rebase compacts g's log up to base during replay, and returns false if base contradicts the log. If all entries that
-// g has lost to corruption are now compacted, g counts as intact again.
+// rebase compacts g's log up to the entry base during replay, and returns false if base contradicts the log. Corruption
+// in the compacted part no longer matters, so rebase also clears g's corruption error.
 func (g *sharedGroup) rebase(base raft.LogID) bool {
 	if base.Index < g.base.Index {
 		return true
@@ -225,8 +227,9 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	case b.copying:
 		return kind == recordState && b.closeMove(body)
 	case kind == recordMove || kind == recordMoveMore:
-		// Also begin a new copy of the group's log at a continuation record (recordMoveMore) whose start replay has not
-		// seen. That happens if the first part of the copy has since been compacted, and its segment deleted.
+		// The following entries were copied here from older segments. Such a copy normally begins with recordMove. It
+		// may also begin with the continuation record, recordMoveMore, if its first part has since been compacted and
+		// deleted.
 		if b.copying = true; kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
@@ -238,8 +241,8 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	// In this format, the writer starts a new batch for each truncation or reset. So one that follows entries in the
-	// same batch is invalid.
+	// Reject a truncation or reset that follows entries in the same batch. Format version 1 (cutsByIndex) always starts
+	// a new batch for those records.
 	case b.extends && b.dialect.cutsByIndex:
 		return false
 	case kind == recordReset:

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Write appends the writes to the stream, with one sync for all of them; see [Store]. A write that
-// [Shared.Admit] would refuse is an error, after which the store has failed.
+// Write appends the writes to the log, with one sync for all of them; see [Store]. A write that is inconsistent with
+// its group's log fails the store permanently. Use [Shared.Admit] to filter such writes out first.
 func (s *Shared) Write(batch []Write) error {
 	err := s.write(batch)
 	s.plan.horizon = s.last().number
@@ -32,7 +32,8 @@ func (s *Shared) add(w *Write) error {
 		}
 	}
 	if w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 {
-		s.done.part = truncateAdded // fast path: nearly every write has only entries
+		// Like nearly every write, this one has no hard state, reset or truncation, so skip the loop that encodes them.
+		s.done.part = truncateAdded
 	}
 	for ; s.done.part < truncateAdded; s.done.part++ {
 		if err := s.addPart(g, w, s.done.part+1); err != nil {
@@ -95,8 +96,8 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			return err
 		}
 		s.buf = s.dialect.appendCut(s.buf, last)
-		// A truncation can make old segments removable, unless its record stores only an index. Replay needs the old
-		// segments to interpret such a record.
+		// The truncation may make old segments deletable. That is not so in format version 1 (cutsByIndex), where
+		// replaying a truncation needs the segments with the truncated entries.
 		if !s.dialect.cutsByIndex {
 			s.noteShrinking(g)
 		}
@@ -148,8 +149,8 @@ func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	}
 }
 
-// noteShrinking must be called before entries are removed from g's log. If Reclaim is copying that log, noteShrinking
-// cancels the copy, which may contain the removed entries.
+// noteShrinking must be called before entries are removed from g's log. It schedules a check for deletable segments. If
+// g's entries are being copied out of old segments, it cancels the copy, which may contain the removed entries.
 func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}

@@ -42,8 +42,8 @@ type BoundedStore interface {
 	// Room returns an estimate of how many more bytes of entries can be written, or math.MaxInt64 if the file system
 	// reports no size.
 	Room() int64
-	// Compact has the same effect as Write.Compact. It is called before retrying a Write that failed with [ErrAgain],
-	// because it may free the space that the Write needs.
+	// Compact allows the store to remove a group's entries up to the given index, like the field [Write].Compact. It is
+	// called to free disk space before a Write that failed with [ErrAgain] is retried.
 	Compact(group raft.GroupID, to raft.Index)
 }
 
@@ -99,12 +99,13 @@ type Stored struct {
 	Last           raft.LogID
 	Runs           []Run        // the terms of the entries after Base, oldest first
 	Configurations []raft.Entry // all configuration entries in the log, oldest first
-	// Sizes has the approximate cumulative sizes of the entries, oldest first. If it is nil, limits on the log's size
-	// in bytes, such as a witness's, count only the entries appended since the member started.
+	// Sizes samples the log's approximate cumulative size, oldest first. A store may leave it nil. Limits on the log's
+	// size in bytes then count only the entries appended since the member started.
 	Sizes []SizeMark
 }
 
-// SizeMark records that the entries up to Index take Total bytes. All marks of a log count from the same entry.
+// SizeMark is a sample of a log's cumulative size: the entries up to Index take Total bytes. The count may start at any
+// entry, as long as all samples of the log use the same one.
 type SizeMark struct {
 	Index raft.Index
 	Total int64

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// stream is a sequence of batches in segment files. It makes batches durable, and finds the last complete batch after
-// a crash. The content field interprets the batches.
+// stream is the lower layer of the log store. It appends checksummed batches of records to segment files, syncs them,
+// and finds the last complete batch after a crash. It leaves the meaning of the records to the upper layer, [content].
 type stream struct {
 	content   content
 	dialect   *dialect
@@ -24,7 +24,7 @@ type stream struct {
 	covered   func(raft.GroupID) raft.Index
 	visit     func(*Record) error
 	lock      vfs.Lock
-	dirHandle vfs.Dir // the open handle of dir
+	dirHandle vfs.Dir
 	mark      markFile
 	// markMu guards the watermark file, which both the writer and a background goroutine update.
 	markMu   sync.Mutex
@@ -55,24 +55,23 @@ type stream struct {
 
 // content encodes and interprets the records in a stream. [Shared] implements it.
 type content interface {
-	// add encodes a write into the stream's buffer, resuming at the position in stream.done.
+	// add encodes w into the write buffer. On a retry after ErrAgain, it skips the parts that are already encoded.
 	add(w *Write) error
-	// addOpening adds the opening batch of a segment, which records the state of all groups. Its size is at most
-	// openingBytes.
+	// addOpening adds a new segment's first batch, a checkpoint of all groups, to the write buffer. openingBytes
+	// returns an upper bound for its size.
 	addOpening()
 	openingBytes() int64
 	// publish makes the added records visible to readers. They are durable by now.
 	publish()
-	// retireFront retires the oldest segments if no group needs them. All added records are durable when it is
-	// called.
+	// retireFront queues the oldest segments for deletion if no group needs them. It is called only when all writes are
+	// synced.
 	retireFront()
 
-	// replayAll rebuilds the in-memory state from the segments with these numbers. It uses stream.replayFrom, which
-	// calls replay for each intact batch, and isolate for a corrupt one.
+	// replayAll rebuilds the in-memory state by replaying the segments with the given numbers.
 	replayAll(numbers []uint64) (streamEnd, error)
 	replay(seg *segment, h *batch, payload []byte) error
-	// isolate handles a batch whose payload was corrupted after it had become durable. It reports whether the replay
-	// can continue without the batch.
+	// isolate is called when replay finds a batch with a corrupt payload that is not a torn write. It reports whether
+	// the damage is confined to one group, so that replay can continue.
 	isolate(seg *segment, h *batch, payload []byte) bool
 }
 
@@ -130,8 +129,8 @@ func (s *stream) close() error {
 	}
 	var err error
 	if s.failed == nil {
-		// If the last segment is a recycled file, zero its old data before writing the shutdown record. Recovery takes
-		// that record as proof that the zeros are durable.
+		// A recycled segment file may still contain old data. Zero that data before recording the clean shutdown,
+		// because after a clean shutdown the next start assumes that the zeros are on disk.
 		err = s.clearStale()
 	}
 	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {

@@ -22,8 +22,8 @@ type Tail struct {
 	entries    []raft.Entry
 	bytes      int // the encoded size of entries
 	cacheBytes int // how many bytes of durable entries to cache
-	// released counts the bytes dropped from the front of entries since the backing array was allocated. The array
-	// still references those entries, and can't be cleared because callers share it.
+	// released is the size of the entries that were sliced off the front of the cache. They can't be garbage collected
+	// until the cache moves to a new array. They can't be zeroed either, because callers share the array.
 	released int
 
 	configurations []raft.Configuration // oldest first
@@ -150,9 +150,9 @@ func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	return t.runs.termAt(i), true
 }
 
-// NewestWithin returns the newest entry whose index is at most i, and whose term is at most the given term. If a peer's
-// log has that term at index i, the result is the newest entry up to i at which the two logs can match. This lets the
-// search for a match skip whole terms (§5.3, last paragraph).
+// NewestWithin returns the newest entry with Index <= i and Term <= term. When a peer reports that term at index i,
+// this entry is the next candidate for a match between the two logs. The search thus skips whole terms (§5.3, last
+// paragraph).
 func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	i = min(i, t.last.Index)
 	if i <= t.base.Index {
@@ -196,8 +196,8 @@ func (t *Tail) Append(entries ...raft.Entry) error {
 	return nil
 }
 
-// reallocate moves the cached entries to a new array with capacity for more entries. It also doubles the capacity,
-// because Release drops entries at the front, which would otherwise force frequent reallocations.
+// reallocate moves the cached entries to a new array, with capacity for twice their number plus the given number. The
+// slack avoids frequent reallocations as entries are appended at the back and dropped at the front.
 func (t *Tail) reallocate(more int) {
 	t.entries = append(make([]raft.Entry, 0, 2*len(t.entries)+more), t.entries...)
 	t.released = 0

@@ -21,6 +21,6 @@ func (t *Tail) Evict(i raft.Index) {
 	}
 }
 
-// maxIdleInflight is the capacity of Tail.inflight above which Evict frees the slice. Fewer writes than this are in
-// flight while the disk keeps up.
+// maxIdleInflight is the largest capacity that Evict lets the empty list of in-flight writes keep. The list grows
+// beyond it only when the disk falls behind.
 const maxIdleInflight = 16

@@ -31,11 +31,12 @@ func (s *sizeIndex) add(e *raft.Entry) {
 	}
 }
 
-// truncate removes i and all entries after it.
+// truncate drops the size samples for entry i and all later entries.
 func (s *sizeIndex) truncate(i raft.Index) {
 	n := sort.Search(len(s.marks), func(n int) bool { return s.marks[n].Index >= i })
 	if n < len(s.marks) {
-		// Estimate the log's new size. The exact size is unknown, because it is sampled only once every sizeStep bytes.
+		// The exact size after the truncation is unknown. Estimate it as one sampling interval below the first dropped
+		// sample.
 		s.total = s.marks[n].Total - sizeStep
 	}
 	s.marks = s.marks[:n]
@@ -44,14 +45,14 @@ func (s *sizeIndex) truncate(i raft.Index) {
 	}
 }
 
-// compact removes i and all entries before it.
+// compact drops the size samples for entry i and all earlier entries.
 func (s *sizeIndex) compact(i raft.Index) {
 	n := sort.Search(len(s.marks), func(n int) bool { return s.marks[n].Index > i })
 	s.marks = append([]SizeMark(nil), s.marks[n:]...)
 }
 
-// Trailing returns the index up to which the log can be compacted, so that roughly the given number of bytes, or more,
-// remain up to index i. It returns 0 if the log is not that large.
+// Trailing counts back at least roughly the given number of bytes from entry i, and returns the index that it reaches.
+// Compacting up to that index keeps that many bytes of entries. It returns 0 if the log is too short.
 func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })

@@ -16,8 +16,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	t.configurations = []raft.Configuration{snapshot.Configuration.Clone()}
 	t.durable = snapshot.Last.Index
 	for m := range t.inflight {
-		// The reset discards this write's entries. So when the write completes, the log must count as durable only up
-		// to the snapshot.
+		// This in-flight write has entries that the reset discards. Its completion must not advance the durable index
+		// beyond the snapshot.
 		t.inflight[m].agreesUpTo = snapshot.Last.Index
 	}
 	t.reset, t.truncate, t.compact = snapshot.Last, 0, 0
@@ -27,8 +27,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	}
 }
 
-// SetConfiguration sets the oldest known configuration to that of a snapshot. Use it if the configuration at the start
-// of the log was unknown. Newer configurations in the log stay in effect.
+// SetConfiguration supplies a snapshot's configuration, for a log whose starting configuration was unknown. It replaces
+// all older configurations. Newer configuration entries in the log stay in effect.
 func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	later := t.configurations
 	for len(later) > 0 && later[0].Index <= snapshot.Index {
@@ -37,8 +37,8 @@ func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	t.configurations = append([]raft.Configuration{snapshot.Clone()}, later...)
 }
 
-// Compact removes the entries up to index to from the log. A durable snapshot must cover them. The cache and the
-// store may free them later.
+// Compact removes the entries up to and including the given index. A durable snapshot must cover them. Their memory and
+// disk space may be freed later.
 func (t *Tail) Compact(to raft.Index) {
 	invariant.Check(to <= t.durable, "only durable entries are compacted",
 		uint64(to), uint64(t.durable))

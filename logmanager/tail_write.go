@@ -84,8 +84,8 @@ func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 	return t.entries[from:n:n]
 }
 
-// Release drops the oldest durable entries from memory while the cache exceeds its size limit. Entries after keep will
-// be needed soon, so they stay until the cache exceeds twice that limit.
+// Release drops the oldest durable entries from memory while the cache exceeds its size limit. Entries with index >
+// keep will be needed soon, so they are dropped only if the cache exceeds twice that limit.
 func (t *Tail) Release(keep raft.Index) {
 	n, bytes := 0, t.bytes
 	first := t.FirstInMemory()

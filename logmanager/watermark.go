@@ -12,23 +12,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// watermark identifies a batch up to which the log is durable, and the newest segment at that time. A log that ends
-// before its watermark is corrupt. The watermark has its own file, because the segments can't reveal the loss of
-// their end: without its last segment, or with zeros over the last writes, a log just looks shorter.
+// watermark is a position up to which the log is known to be durable: a segment number, and a batch's sequence number.
+// It is stored in a separate file, to detect that the end of the log was lost. Without it, a log whose last segment was
+// deleted, or whose last writes were zeroed, would just look shorter.
 //
-// Invariant: the batch is durable before the watermark is written. After any crash the file therefore has a valid
-// watermark, although possibly an older one.
+// Invariant: a batch is synced before the watermark advances to it. So after a crash the watermark may lag behind the
+// log, but a log that ends before its watermark is corrupt.
 type watermark struct{ segment, sequence uint64 }
 
-// The watermark file has two slots. Each update overwrites the older slot, so an interrupted write leaves the other
-// intact. Updates create and allocate nothing, so they work on a full disk and without free file descriptors.
+// The WATERMARK file records how far the log is known to be durable. It has two slots, and each update overwrites the
+// older one, so a torn write leaves the other intact. Updates happen in place, so they need neither free disk space nor
+// a new file descriptor.
 const (
 	markName    = "WATERMARK"
 	markMagic   = "JRAFTMRK"
 	markVersion = 1
 	markBytes   = 40
-	// markStride is the distance between the two copies of the watermark in the file. It puts them in different disk
-	// sectors.
+	// markStride is the distance between the file's two slots. They are in different disk sectors, so that a torn write
+	// can't damage both.
 	markStride = 4096
 )
 
@@ -42,8 +43,8 @@ type markFile struct {
 	next int64
 }
 
-// openMark opens or creates the watermark file. It ignores a corrupt slot, which does not imply that the log is
-// corrupt.
+// openMark opens or creates the WATERMARK file, which records how far the log is durable. Of the file's two slots, it
+// uses the newest valid one. A corrupt slot is not an error, because the log itself may be intact.
 func openMark(files vfs.FS, dir string) (m markFile, err error) {
 	m.name = path.Join(dir, markName)
 	m.file, err = files.Open(m.name)
@@ -76,8 +77,8 @@ func (w watermark) before(x watermark) bool {
 	return w.segment < x.segment || w.segment == x.segment && w.sequence < x.sequence
 }
 
-// raise writes and syncs w, if it is newer than the stored watermark. A full disk is not an error, because the older
-// watermark is still valid. See [stream.writeCached] for why an overwrite can run out of space.
+// raise writes and syncs the log position w, if it is later than the stored one. On a copy-on-write file system, even
+// this overwrite can run out of space. raise ignores that error, because the stored position is still valid.
 func (m *markFile) raise(w watermark) error {
 	if !m.newest.before(w) {
 		return nil
@@ -139,7 +140,7 @@ func (s *stream) checkMark() error {
 	return nil
 }
 
-// raiseMark records that everything written so far is durable.
+// raiseMark records in the WATERMARK file that the log is durable up to its current end.
 func (s *stream) raiseMark() error {
 	s.markMu.Lock()
 	defer s.markMu.Unlock()
@@ -149,11 +150,11 @@ func (s *stream) raiseMark() error {
 // batchesPerBlock is an upper bound on the number of batches in a block of 4 KiB.
 const batchesPerBlock = 4096 / batchHead
 
-// raiseMarkIfIdle records the log's durable end in the watermark file, if little was written since the last call.
+// raiseMarkIfIdle records in the WATERMARK file how far the log is durable, if little was written since the last call.
 //
-// Recovery can tell corruption from a torn write only if the watermark or a later append shows that the data was once
-// complete. In a quiet log, many old appends share the last disk block. If that block were corrupted, recovery would
-// discard them all as a torn write. A busy log skips the extra sync, because its last block has only recent appends.
+// Recovery takes damage at the end of the log for a torn write, and discards it, unless that file shows that the data
+// was synced. In an idle log, one corrupt disk block could thus silently lose writes that were acknowledged long ago. A
+// busy log skips the extra sync, because its last block has only recent writes.
 func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.durableAtProbe

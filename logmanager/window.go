@@ -13,7 +13,7 @@ type window struct {
 	from    int64 // where data begins in the segment
 }
 
-// setSegment moves the window to another segment.
+// setSegment makes later reads use segment s, and discards data that was buffered from another segment.
 func (w *window) setSegment(s *segment) {
 	if w.segment != s {
 		w.segment, w.data = s, w.data[:0]

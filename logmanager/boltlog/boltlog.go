@@ -32,7 +32,8 @@ const (
 	// deleteAtOnce limits how many compacted entries one write deletes, unless disk space is low.
 	deleteAtOnce = 10_000
 
-	// newFile is the id of the last transaction in a file that bbolt has just created.
+	// newFile is the transaction ID that bbolt stores in a newly created file. A higher ID means that the file has been
+	// written to.
 	newFile = 1
 )
 
@@ -59,9 +60,10 @@ type Store struct {
 
 	// The fields below belong to the goroutine that writes.
 
-	failed   error
-	full     bool  // the last transaction failed for lack of space
-	used     int64 // where bbolt's pages end
+	failed error
+	full   bool // the last transaction failed for lack of space
+	// used is the file offset at which bbolt's last page ends. The rest of the file is preallocated space.
+	used     int64
 	reserved int64 // the offset up to which the file's disk space is known to be allocated
 }
 
@@ -107,7 +109,7 @@ func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 	return st, nil
 }
 
-// sizeStep is how many bytes of entries lie between two marks of [logmanager.Stored].Sizes.
+// sizeStep is the interval, in bytes, at which Load samples the log's cumulative size for [logmanager.Stored].Sizes.
 const sizeStep = 256 << 10
 
 // loadGroup reads and verifies the log of a group. It also returns the size of the largest entry.
@@ -149,7 +151,7 @@ func cursor(b *bbolt.Bucket) (c *bbolt.Cursor, k, v []byte) {
 	return c, k, v
 }
 
-// load adds one entry to st.
+// load decodes the entry in v, and updates the terms, the configurations and the last entry in st.
 func load(st *logmanager.Stored, group raft.GroupID, want raft.Index, k, v []byte) error {
 	e, err := decode(group, want, k, v)
 	if err != nil {
@@ -241,7 +243,8 @@ func (s *Store) write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if err != nil {
 		return err
 	}
-	b.FillPercent = 0.9 // keys are only appended
+	// Keys are inserted in increasing order, so pages can be packed more tightly than by default.
+	b.FillPercent = 0.9
 	if w.Truncate != 0 && w.Truncate <= r.base.Index {
 		return fmt.Errorf("group %s: can't truncate from entry %d: the log begins after %v", w.Group,
 			w.Truncate, r.base)
@@ -272,7 +275,7 @@ func (s *Store) write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	return s.compact(b, w, r)
 }
 
-// remove deletes an entry.
+// remove deletes entry i from the bucket, and subtracts its checksum from the total in r.
 func remove(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) error {
 	v := b.Get(key(i))
 	if len(v) < raft.MinFrame {
@@ -291,7 +294,8 @@ func idAt(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) (raft.Lo
 	return e.ID(), err
 }
 
-// reset removes all entries of the group and sets the new base, if the write has a reset.
+// reset executes w.Reset, if it is set: it removes all of the group's entries, and lets the log continue after that
+// entry.
 func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if w.Reset == (raft.LogID{}) {
 		return nil

@@ -18,9 +18,13 @@ import (
 
 // The layout of bbolt's pages. Numbers are in the byte order of the machine.
 const (
-	pageHead    = 16 // id (8), flags (2), count (2), number of overflow pages (4)
-	elementHead = 16 // in a leaf: flags, offset, key size, value size; in a branch: offset, size, page
-	bucketHead  = 16 // root page, or 0 if the page is inline (8); a sequence (8)
+	pageHead = 16 // id (8), flags (2), count (2), number of overflow pages (4)
+	// elementHead is the size of the header of one key in a page. In a leaf page, it has the flags, offset, key size
+	// and value size. In a branch page, it has the offset, key size and child page.
+	elementHead = 16
+	// bucketHead is the size of a bucket's header: 8 bytes for the root page (0 for an inline bucket), and 8 for a
+	// sequence number.
+	bucketHead = 16
 
 	branchPage   = 0x01
 	leafPage     = 0x02
@@ -29,8 +33,9 @@ const (
 
 	metaMagic   = 0xED0CDAED
 	metaVersion = 2
-	metaBytes   = 64 // the last 8 are a checksum
-	manyFree    = 0xFFFF
+	// metaBytes is the size of the data in a meta page, including its trailing 8-byte checksum.
+	metaBytes = 64
+	manyFree  = 0xFFFF
 )
 
 var order = binary.NativeEndian
@@ -190,7 +195,8 @@ func (c *checker) tree(id uint64, lo, hi []byte, f visit) error {
 	return c.elements(id, page, lo, hi, f)
 }
 
-// elements checks one page and its descendants.
+// elements checks that the keys of a B-tree page are sorted and lie in [lo, hi), and then checks the child pages. It
+// calls f for each key in a leaf.
 func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 	flags, n := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
 	if flags != leafPage && flags != branchPage || pageHead+n*elementHead > len(page) ||
@@ -208,7 +214,8 @@ func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 	for i := range n {
 		at := pageHead + i*elementHead
 		e := page[at:]
-		key, ok := part(at, order.Uint32(e), order.Uint32(e[4:])) // the layout of a branch element; a leaf is handled below
+		// Decode the element as if this were a branch page. For a leaf page, the key is decoded again below.
+		key, ok := part(at, order.Uint32(e), order.Uint32(e[4:]))
 		children[i] = order.Uint64(e[8:])
 		if flags == leafPage {
 			key, ok = part(at, order.Uint32(e[4:]), order.Uint32(e[8:]))

@@ -48,7 +48,7 @@ func migrate(tx *bbolt.Tx) error {
 	return errors.Join(tx.DeleteBucket(hardBucket), tx.DeleteBucket(baseBucket))
 }
 
-// recordsOfVersion1 returns a record for each group.
+// recordsOfVersion1 reads each group's hard state and log bounds from a file of format version 1.
 func recordsOfVersion1(tx *bbolt.Tx) (map[raft.GroupID]*record, error) {
 	records := map[raft.GroupID]*record{}
 	err := tx.ForEach(func(name []byte, _ *bbolt.Bucket) (err error) {
@@ -60,7 +60,9 @@ func recordsOfVersion1(tx *bbolt.Tx) (map[raft.GroupID]*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	hasLog := func(group, _ []byte) error { // in version 1, every write created the group's log bucket
+	// Check that every group with stored metadata also has a bucket of entries. Format version 1 always created that
+	// bucket, so its absence means corruption.
+	hasLog := func(group, _ []byte) error {
 		if records[raft.GroupID(group)] == nil {
 			return damage("group %q has no bucket of entries", group)
 		}
@@ -91,7 +93,8 @@ func recordOfVersion1(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 	})
 }
 
-// decodeVersion1 returns the record of a group without entries. Either value may be nil.
+// decodeVersion1 decodes a group's hard state and last compacted entry (base) from format version 1. An argument is nil
+// if that value was never stored. The result describes an empty log; the caller adds the entries.
 func decodeVersion1(group raft.GroupID, hard, base []byte) (*record, error) {
 	sound := func(b []byte, least, most int) bool {
 		return b == nil || len(b) >= least && len(b) <= most &&

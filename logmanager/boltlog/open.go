@@ -33,7 +33,9 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	}
 	s := &Store{files: files}
 	if err := s.open(path, false); err != nil {
-		if transaction == 0 && repeatable(err) { // a partly written new file would look corrupt next time
+		// If the disk filled up while bbolt was initializing a new file, empty the file. The next Open would otherwise
+		// report it as corrupt.
+		if transaction == 0 && repeatable(err) {
 			err = errors.Join(err, os.Truncate(path, 0))
 		}
 		return nil, failure("open "+path, err)
@@ -55,7 +57,8 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// claim writes version and owner into a new file, and checks them in an existing one.
+// claim stores the format version and the owner's cluster and peer ID in a new file. In an existing file it verifies
+// them, and migrates an older format.
 func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
 	owner := []byte(o.Cluster + "/" + string(o.Peer))
 	meta := tx.Bucket(metaBucket)
@@ -85,7 +88,8 @@ func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
 	return checkRecords(tx)
 }
 
-// addRecordBucket creates the empty bucket of group records, and stores the format version and the initial sum.
+// addRecordBucket creates the empty bucket for the groups' metadata records. It also stores the format version, and 0
+// as the total of the records' checksums.
 func addRecordBucket(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket)
 	_, err := tx.CreateBucket(groupsBucket)

@@ -14,11 +14,13 @@ import (
 // alone. The log must have exactly the entries that the record describes: a missing entry, a missing bucket or an
 // outdated entry counts as corruption.
 type record struct {
-	hard  raft.HardState
-	base  raft.LogID // the entry before the log's first entry
-	last  raft.LogID // equal to base if there is no entry
-	first raft.Index // the first index still in the bucket, which may have compacted entries awaiting deletion
-	sum   uint64     // the sum of the checksums of all entries in the bucket
+	hard raft.HardState
+	base raft.LogID // the entry before the log's first entry
+	last raft.LogID // equal to base if there is no entry
+	// first is the lowest index that is physically stored. It may belong to a compacted entry, because those are
+	// deleted lazily.
+	first raft.Index
+	sum   uint64 // the sum of the checksums of all entries in the bucket
 }
 
 // recordHead is the size of an encoded record without its trailing vote: a checksum and seven numbers.
@@ -59,7 +61,8 @@ func readRecord(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 	return decodeRecord(group, b)
 }
 
-// groupSum returns the checksum of a group's id and record. The value under sumKey is the sum of these checksums.
+// groupSum returns the checksum of a group's ID and metadata record. The file stores the total of these checksums, to
+// detect a missing or outdated record.
 func groupSum(group, record []byte) uint64 {
 	if record == nil {
 		return 0
@@ -67,7 +70,8 @@ func groupSum(group, record []byte) uint64 {
 	return uint64(raft.Checksum(append(append([]byte{byte(len(group))}, group...), record...)))
 }
 
-// writeRecords writes the changed group records, and updates the checksum sum over all groups.
+// writeRecords stores the metadata records of the changed groups, and updates the stored total of all records'
+// checksums.
 func writeRecords(tx *bbolt.Tx, changed map[raft.GroupID]*record) error {
 	groups, meta := tx.Bucket(groupsBucket), tx.Bucket(metaBucket)
 	sum, err := readSum(meta)

@@ -13,9 +13,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bbolt copies every page that it changes, so even storing a vote or deleting entries needs free space. For such
-// writes the store keeps a reserve of zeros after the last page, which other programs that fill the disk can't take.
-// The file never shrinks, but its free pages count as available space.
+// bbolt copies every page that it changes, so even storing a vote or deleting entries needs free space. To keep such
+// writes working on a full disk, the store preallocates space by writing zeros at the end of its file. The file never
+// shrinks, but its free pages count as available space.
 const (
 	// reserveStep is the minimum disk space that the store preallocates at the end of its file, and the unit in which
 	// it preallocates more.
@@ -33,8 +33,8 @@ const (
 	lowRoom = 16 << 20
 )
 
-// Room implements [logmanager.BoundedStore]. It is half of the space that the file can use, because
-// keys and partly filled pages can take as much as the entries.
+// Room implements [logmanager.BoundedStore]. It reports only half of the available space, because bbolt's overhead for
+// keys and partly filled pages can be as large as the entries themselves.
 func (s *Store) Room() int64 {
 	free := s.diskFree()
 	if free == math.MaxInt64 {
@@ -56,13 +56,13 @@ func (s *Store) diskFree() int64 {
 	return free
 }
 
-// wantedReserve returns how much disk space should be preallocated at the end of the file. That includes room for two
-// copies of bbolt's freelist, which takes 8 bytes for each page of 4 KiB.
+// wantedReserve returns how much disk space to preallocate at the end of the file, so that a transaction can succeed on
+// a full disk. The term s.used/256 covers two copies of bbolt's freelist, at 8 bytes per 4 KiB page.
 func (s *Store) wantedReserve() int64 {
 	return reserveStep + min(copiedEntries*s.largest.Load(), maxCopiedBytes) + s.used/256
 }
 
-// noteFrame raises s.largest to bytes, if that is larger. It may be called concurrently.
+// noteFrame keeps track of the size of the largest encoded entry. It may be called concurrently.
 func (s *Store) noteFrame(bytes int) {
 	for was := s.largest.Load(); was < int64(bytes); was = s.largest.Load() {
 		s.largest.CompareAndSwap(was, int64(bytes))
@@ -106,13 +106,14 @@ func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 		return err
 	})
 	if err == nil && due {
-		_ = s.commit([]logmanager.Write{{Group: group, Compact: to}}) // commit keeps a permanent error in s.failed
+		// Ignore the error. If it is permanent, the store remembers it, and the next Write returns it.
+		_ = s.commit([]logmanager.Write{{Group: group, Compact: to}})
 	}
 }
 
-// compactWithin tries to free space after a batch has failed on a full disk, by executing only the batch's compactions.
-// It stops at the first reset or truncation, because later compactions may refer to entries that are not in the file
-// yet.
+// compactWithin tries to free space after a batch of writes has failed on a full disk. It executes only the compactions
+// that those writes request. It stops at the first write that resets or truncates a log, because from there on an index
+// may refer to an entry that is not stored yet.
 func (s *Store) compactWithin(batch []logmanager.Write) {
 	for _, w := range batch {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {
