@@ -20,8 +20,9 @@ import (
 // Archive is an open backup of several groups, whose table of contents has been validated.
 type Archive struct {
 	Contents
-	rest  *tar.Reader // the files after the table of contents
-	early spool       // the backups that came before the table of contents
+	rest *tar.Reader // the files after the table of contents
+	// early buffers the backups that precede the table of contents in the tar file, as they may after repacking.
+	early spool
 }
 
 // OpenArchive reads the table of contents of an archive, which may be compressed. The caller closes
@@ -101,7 +102,8 @@ func nextFile(r *tar.Reader) (*file, error) {
 		if errors.Is(err, io.EOF) {
 			return nil, nil
 		}
-		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // file names are never used as paths
+		// ErrInsecurePath is harmless here, because the names in the archive are never used as file system paths.
+		if err != nil && !errors.Is(err, tar.ErrInsecurePath) {
 			return nil, markTarError(err)
 		}
 		if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse {
@@ -207,7 +209,7 @@ func (a *Archive) open(f *file, seen []bool) (*Backup, error) {
 	return b, nil
 }
 
-// archived reads a file in an archive.
+// archived reads the current file of a tar archive, and reports a damaged archive as raft.ErrCorrupt.
 type archived struct{ tar *tar.Reader }
 
 // Read implements io.Reader.

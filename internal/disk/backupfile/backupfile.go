@@ -32,11 +32,12 @@ type Backup struct {
 	content *bufio.Reader
 }
 
-// Acts reports whether a group restored from this backup would cause side effects on its own, by firing the alarms and
-// delivering the events of package typed. It returns false if another kind of state machine wrote the backup, or if the
-// flag format.TypedHeld suspends these effects. Call Acts before reading the backup.
+// Acts reports whether a group restored from this backup could cause side effects without any client request, such as
+// firing timers (alarms) or delivering events. Only state machines of package typed do so, and only if the backup lacks
+// the flag format.TypedHeld. Call Acts before reading the backup.
 func (b *Backup) Acts() bool {
-	head, _ := b.content.Peek(format.TypedHeadBytes) // a later Read reports a truncated backup
+	// Ignore the error. If the backup is truncated, the caller finds out when it reads the backup.
+	head, _ := b.content.Peek(format.TypedHeadBytes)
 	flags, isTyped := format.TypedFlags(head)
 	return isTyped && flags&format.TypedHeld == 0
 }
@@ -129,7 +130,9 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	var head bytes.Buffer
 	cluster, group, err := snapshot.OwnerOfExport(io.TeeReader(buffered, &head))
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrFormat) {
-		_, _ = io.CopyN(&head, buffered, int64(buffered.Buffered())) // only buffered bytes, so this does not block
+		// Get more bytes from which to guess the file's type. Take only those already buffered, so that this can't
+		// block.
+		_, _ = io.CopyN(&head, buffered, int64(buffered.Buffered()))
 		if what := describe(head.Bytes()); what != "" {
 			err = fmt.Errorf("%w: this is not a backup, it is %s", raft.ErrCorrupt, what)
 		}

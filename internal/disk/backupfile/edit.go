@@ -16,7 +16,7 @@ import (
 type File interface {
 	io.WriteSeeker
 	io.WriterAt
-	// Truncate cuts the file off after size bytes.
+	// Truncate changes the size of the file, like [os.File.Truncate].
 	Truncate(size int64) error
 }
 
@@ -31,8 +31,9 @@ const (
 	Missing     // the table of contents lists the group as missing
 )
 
-// WriteArchiveFile is like [WriteArchive], but lets judge decide to leave out a group whose backup fails. Leaving out a
-// group requires a file, because the table of contents is written first and must be corrected afterwards.
+// WriteArchiveFile is like [WriteArchive], but can skip a group whose backup fails. The callback judge decides whether
+// to skip the group or to abort. The output must be a file, because skipping a group means rewriting the table of
+// contents at its start.
 func WriteArchiveFile(
 	ctx context.Context, f File, cluster string, groups []raft.GroupID, source Source,
 	judge func(raft.GroupID, error) Gap,
@@ -46,8 +47,7 @@ type editor struct {
 	judge func(raft.GroupID, error) Gap
 	// leftOut lists, in sorted order, the groups that were omitted from the archive because their backups failed.
 	leftOut []raft.GroupID
-	// missing lists the omitted groups that the archive's table of contents must report as missing. It excludes deleted
-	// groups.
+	// missing lists the groups that still exist, but were skipped because their backups failed.
 	missing []raft.GroupID
 }
 
@@ -78,12 +78,12 @@ func (e *editor) writeOrUndo(
 	return e.file.Truncate(start)
 }
 
-// tarHeaderBytes is the offset of the table of contents in the archive. One tar header is enough, because the table's
-// file name and time need no extended header.
+// tarHeaderBytes is the size of a plain tar header. The table of contents is the archive's first file and needs no
+// extended header, so its data begins at this offset.
 const tarHeaderBytes = 512
 
-// roomForMissing is padding after the archive's JSON table of contents. It leaves enough space to rewrite the table in
-// place when groups move from Contents.Groups to Contents.Missing.
+// roomForMissing pads the archive's JSON table of contents, so that the table can grow when it is rewritten in place to
+// list the groups whose backups have failed.
 const roomForMissing = "                                "
 
 // correctContents overwrites the table of contents in place with the corrected version, padded with spaces.

@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// spool buffers files of an archive in a temporary file, which is itself a tar archive. It never holds more bytes than
-// were read. The zero value is empty, and has no file.
+// spool stores files from an archive in a temporary tar file, so that they can be read later. It grows only as data
+// actually arrives. The zero value is an empty spool.
 type spool struct {
 	f     *os.File
 	named bool // close must remove the file, because Windows can't remove an open file

@@ -69,7 +69,8 @@ func (d Dir) Audit(a AuditRecord, do func() error) error {
 	return d.audit([]AuditRecord{a}, do)
 }
 
-// audit is Audit for an operation on several groups.
+// audit runs an operation that affects several groups. It writes each group's record to the audit log before the
+// operation, and again afterwards with the result.
 func (d Dir) audit(all []AuditRecord, do func() error) error {
 	if err := d.record(all, "begin", ""); err != nil {
 		return err

@@ -24,9 +24,10 @@ const (
 
 // Dir is the data directory of a member.
 type Dir struct {
-	Path   string
-	Member transport.Member // if the group is empty, the log of any group is accepted
-	Keep   int              // how many snapshots to keep
+	Path string
+	// Member is the expected owner of the directory. If Member.Group is "", OpenLog accepts the log of any group.
+	Member transport.Member
+	Keep   int // how many snapshots to keep
 	Logger *slog.Logger
 	// Covered, if not nil, returns the last index of a group's newest undamaged snapshot. See
 	// [logmanager.SegmentOptions].
@@ -38,7 +39,8 @@ type Dir struct {
 	// Hosted is true if Path is one group's subdirectory in the data directory of a Host; see [GroupPath]. Such a
 	// subdirectory is created on first use, and has no lock of its own.
 	Hosted bool
-	// Synced means that no snapshot was published in the directory since [Dir.SyncGroups], so opening it needs no sync.
+	// Synced makes OpenSnapshots skip the fsync of the snapshot directory. Set it only if [Dir.SyncGroups] has synced
+	// that directory, and no snapshot has been added since.
 	Synced bool
 }
 
@@ -76,8 +78,8 @@ func (d Dir) HasLog() bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// OpenLog opens the log, and creates it if it does not exist. It rejects the log of another group, because the member
-// would start with an empty log of its own in the same files.
+// OpenLog opens the log, and creates it if it does not exist. It fails if the log belongs to another group. Without
+// that check, the member would find no entries for its own group, and silently start with an empty log.
 func (d Dir) OpenLog() (*logmanager.Segments, error) {
 	open := logmanager.OpenDir
 	if d.ReadOnly || d.Files != nil {

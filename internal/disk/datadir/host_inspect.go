@@ -21,7 +21,8 @@ type HostReport struct {
 	// LogError, if not nil, is why the Host can't start with this log. Groups then lists only the groups that have a
 	// snapshot.
 	LogError error
-	// NoticesError, if not nil, is why the Host can't start with its file of deletion and drain records.
+	// NoticesError is the error from reading the file that lists deleted groups and drained processes. If it is not
+	// nil, the Host can't start.
 	NoticesError error
 	Usage        logmanager.Usage
 	Groups       []*Report // sorted by id

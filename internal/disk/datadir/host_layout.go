@@ -23,7 +23,8 @@ const groupsDir = "groups"
 // application may have its own directory "groups" next to the log of a standalone member.
 func IsHost(path string) bool {
 	d, log := Dir{Path: path}, filepath.Join(path, logDir)
-	if _, _, err := logmanager.OwnerOf(log); err != nil { // the log is lost
+	// If the log is missing or unreadable, recognize a Host by its per-group snapshot directories instead.
+	if _, _, err := logmanager.OwnerOf(log); err != nil {
 		groups, _ := d.groupsWithSnapshots()
 		return len(groups) > 0
 	}
@@ -37,8 +38,8 @@ func GroupPath(path string, group raft.GroupID) string {
 	return filepath.Join(path, groupsDir, hex.EncodeToString(sum[:16]))
 }
 
-// OpenHostLog opens the log of a Host, and creates it if it does not exist. Only the sizes in o
-// are used.
+// OpenHostLog opens the log that all groups of a Host share, and creates it if it does not exist. The segment sizes
+// come from o; the owner and the logger come from d.
 func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error) {
 	o.Cluster, o.Peer, o.Logger = d.Member.Cluster, d.Member.ID, d.Logger
 	o.Holder, o.Covered = "host "+string(d.Member.ID), d.coveredInHost
@@ -50,8 +51,8 @@ func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error
 	if err != nil {
 		return nil, fmt.Errorf("open the log: %w", err)
 	}
-	// Sync in case a killed process has just removed a group's subdirectory, which must not reappear after a power
-	// loss.
+	// The previous process may have deleted a group's subdirectory, and been killed before it synced the parent. Sync
+	// the parent now, or a power loss could bring the subdirectory back.
 	groups := filepath.Join(d.Path, groupsDir)
 	if err := cmp.Or(d.files().MkdirAll(groups), d.files().SyncDir(groups)); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -68,7 +69,8 @@ func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = s.Close() }() // nothing was written
+	// The store is only read, so an error from Close is harmless.
+	defer func() { _ = s.Close() }()
 	return Covered(s, d.Member.ID)
 }
 

@@ -14,11 +14,12 @@ import (
 
 const (
 	noticesFile = "notices"
-	// maxNoticesBytes is larger than a full notice.Board with the longest ids.
+	// maxNoticesBytes limits how much is read from the file that lists deleted groups and drained processes. Every
+	// valid file is smaller.
 	maxNoticesBytes = 4 << 20
 )
 
-// LoadNotices reads the deletion and drain records from a Host's data directory.
+// LoadNotices reads the list of deleted groups and drained processes from a Host's data directory.
 func (d Dir) LoadNotices() (notice.Board, error) {
 	name := filepath.Join(d.Path, noticesFile)
 	f, err := d.files().OpenRead(name)
@@ -41,7 +42,8 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 	case d.ReadOnly:
 		return b, nil
 	}
-	// Sync in case a process was killed between the rename in SaveNotices and its sync.
+	// Make the file durable before the caller relies on it. The previous process may have been killed after renaming
+	// the file into place, but before syncing the directory.
 	return b, d.files().SyncDir(d.Path)
 }
 
@@ -58,7 +60,8 @@ func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = s.Close() }() // nothing was written
+	// The store is only read, so an error from Close is harmless.
+	defer func() { _ = s.Close() }()
 	newest, _ := s.Newest()
 	return newest.Configuration.Life
 }

@@ -57,7 +57,8 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 	if err == nil {
 		return meta, nil
 	}
-	if !errors.Is(err, vfs.ErrLocked) { // otherwise the files belong to the process that holds the lock
+	// Clean up after the failed import, unless another process has locked the directory and so owns its files.
+	if !errors.Is(err, vfs.ErrLocked) {
 		for _, f := range undo {
 			err = errors.Join(err, f())
 		}
@@ -101,7 +102,8 @@ func (d Dir) importInto(
 	} else if held {
 		imported = message.ImportedHeld
 	}
-	// Members that join later install this snapshot, so it must not contain the old group's configuration.
+	// Replace the configuration in the backup with the new group's. Members that join later install this snapshot, and
+	// must not get the old group's members from it.
 	var old raft.Configuration
 	r, err = snapshot.ReconfigureExport(r, func(backup raft.SnapshotMeta) raft.Configuration {
 		old, first = backup.Configuration, imported(first, backup)
@@ -119,21 +121,25 @@ func (d Dir) importInto(
 	if err != nil {
 		return meta, err
 	}
-	meta.Configuration = old // return the backup's own metadata to the caller
+	// Report the backup's original configuration to the caller, not the one that the import has substituted.
+	meta.Configuration = old
 	return meta, d.importLog(s.Log, first, meta)
 }
 
-// peekHeld reports whether the backup in r has the flag format.TypedHeld, which suspends the restored group's alarms,
-// events and background work. It consumes the start of r, so it also returns a reader for the whole backup.
+// peekHeld reports whether the backup in r is marked as held (format.TypedHeld), which means that a group restored from
+// it starts with its background work suspended. peekHeld consumes the start of r, so it also returns a reader for the
+// whole backup.
 func peekHeld(r io.Reader) (whole io.Reader, held bool, err error) {
-	// Call ReconfigureExport only to skip the backup's manifest. It leaves r at the start of the state machine's data.
+	// Advance r past the backup's header, to the state machine's data, and keep a copy of the bytes read.
+	// ReconfigureExport serves only to parse the header.
 	var consumed bytes.Buffer
 	unchanged := func(backup raft.SnapshotMeta) raft.Configuration { return backup.Configuration }
 	if _, err := snapshot.ReconfigureExport(io.TeeReader(r, &consumed), unchanged); err != nil {
 		return nil, false, err
 	}
 	head, err := io.ReadAll(io.LimitReader(r, int64(format.TypedHeadBytes)))
-	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // the import itself reports a truncated backup
+	// Tolerate a truncated backup here. The import reports it later, when it reads the whole backup.
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, false, fmt.Errorf("read the backup: %w", err)
 	}
 	flags, _ := format.TypedFlags(head)
@@ -173,8 +179,8 @@ func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.S
 	term, index := meta.Last.Term+1, meta.Last.Index+1
 	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(first))
-	// Store a vote for this member itself, so that no other member can be elected in the new term. If the member is the
-	// only voter, it also takes this vote as proof that the group was created here.
+	// Store a vote for this member itself, so that no other member can be elected in the new term. A sole voter needs
+	// this vote too: without it, the Raft core assumes that the group was bootstrapped on other machines.
 	hard := raft.HardState{Term: term, Vote: d.Member.ID}
 	return s.Write([]logmanager.Write{{
 		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},

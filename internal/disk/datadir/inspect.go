@@ -21,8 +21,8 @@ type Report struct {
 	// LogError, if not nil, is why the member can't start with this log. HardState, First, Last and Configuration are
 	// then zero.
 	LogError error
-	// CoveredError describes damage to entries that an undamaged snapshot covers. The member can start without those
-	// entries.
+	// CoveredError describes log corruption that does not prevent a start, because an intact snapshot covers the
+	// corrupt entries.
 	CoveredError error
 
 	HardState     raft.HardState
@@ -37,12 +37,12 @@ type Report struct {
 	LacksState bool
 }
 
-// Inspect reads the data directory of a member, and changes nothing. It verifies the whole log, and as many snapshots
-// as it takes to find an undamaged one; if all is set, it verifies every snapshot. The logger gets the lines that a
-// member would log at startup.
+// Inspect reads the data directory of a member, and changes nothing. It verifies the whole log. It verifies the
+// snapshots until it finds an intact one, or every snapshot if the parameter all is true. The logger gets the lines
+// that a member would log at startup.
 //
-// Damage is in the report. An error means that there is no report: another process uses the
-// directory, or it holds no member.
+// Corruption is described in the Report, and is not an error. Inspect returns an error if it can't produce a report,
+// for instance because the directory is in use or has no member's data.
 func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 	r := &Report{}
 	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
@@ -57,7 +57,8 @@ func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 		return nil, err
 	}
 	r.LogError = err
-	if d.Member.Group == "" { // the log does not name the group, but a snapshot may
+	// If the group's ID could not be read from the log, try to read it from a snapshot.
+	if d.Member.Group == "" {
 		cluster, group, err := snapshot.OwnerOf(filepath.Join(dir, snapshotDir))
 		if err == nil {
 			d.Member.Cluster, d.Member.Group = cluster, group
@@ -131,7 +132,8 @@ func (r *Report) Witness() bool {
 
 func (r *Report) readLog(d Dir) (err error) {
 	d.Covered = func(raft.GroupID) raft.Index {
-		// A witness's snapshot can't make up for corrupt entries, because other members may need its whole log.
+		// Never let a witness skip corrupt entries. Its snapshots contain no state, so other members may need its whole
+		// log.
 		if r.Witness() {
 			return 0
 		}

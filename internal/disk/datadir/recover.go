@@ -152,7 +152,7 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 	d.Member.Group = group
 	s, err := d.OpenSnapshots()
 	if err != nil {
-		// Ignore the error here. The recovery opens the snapshots again in Dir.tail, and reports it there.
+		// Ignore the error. A later step of the recovery opens the snapshots again, and reports it.
 		return 0
 	}
 	defer s.Close()
@@ -195,7 +195,8 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	return logmanager.NewTail(stored, newest, 0)
 }
 
-// nextWrite returns the log write that [core.Core.ResetPeers] would make.
+// nextWrite returns the log write for a forced recovery: it raises the term and appends the new configuration. It is
+// the offline equivalent of [core.Core.ResetPeers].
 func nextWrite(
 	m transport.Member, tail *logmanager.Tail, next raft.Configuration,
 ) (w logmanager.Write, err error) {
@@ -236,7 +237,8 @@ func copyLog(from, to string) error {
 	for _, e := range list {
 		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
 		if !segmentFile.MatchString(e.Name()) {
-			continue // the lock, a spare segment, or another program's file
+			// Skip files without log data, such as the lock file or a preallocated segment.
+			continue
 		}
 		if e.Name() != newest && os.Link(source, target) == nil {
 			continue

@@ -18,8 +18,8 @@ type Stopped struct {
 	snapshots *snapshot.Files
 }
 
-// OpenStopped opens a data directory, and changes nothing in it. The function choose selects one of the directory's
-// groups. Damage is in the report, as for [Inspect], and every snapshot is verified.
+// OpenStopped opens one group in a data directory, read-only, and verifies all of its snapshots. The callback choose
+// selects the group. Corruption is not returned as an error, but is described in the result's Report; see [Inspect].
 func OpenStopped(
 	dir string, choose func([]raft.GroupID) (raft.GroupID, error), logger *slog.Logger,
 ) (*Stopped, error) {
@@ -94,7 +94,7 @@ func (s *Stopped) openSnapshots(d Dir) (err error) {
 	return err
 }
 
-// OpenSnapshot opens one of the report's snapshots.
+// OpenSnapshot opens a snapshot from s.Snapshots, identified by its last entry.
 func (s *Stopped) OpenSnapshot(last raft.LogID) (snapshot.Reader, error) {
 	return s.snapshots.Open(last)
 }
@@ -123,8 +123,9 @@ func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error)
 	return nil
 }
 
-// Committed returns the last index that the data directory proves to be committed. A member does not store the commit
-// index. But a snapshot covers only committed entries, and nobody can replace the entries of a sole voter.
+// Committed returns a lower bound for the commit index, which is not stored on disk. The bound is normally the last
+// index of the newest snapshot. If the member is the only voter, it is the last index of the log, because no other
+// leader can overwrite those entries.
 func (s *Stopped) Committed() raft.Index {
 	if c := &s.Configuration; !c.Joint() && len(c.Voters) == 1 && c.Voters[0].ID == s.Member.ID {
 		return s.Last.Index

@@ -12,9 +12,11 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// A witness stores log entries but has no state machine, so a group can't be recovered from a witness alone. But the
-// witness may have newer entries than a surviving full member, or than a backup. A forced recovery then first appends
-// those entries, just as the witness would have replicated them as an interim leader.
+// This file lets a forced recovery use the log of a witness, a voter that stores entries but has no state machine.
+//
+// A group can't be recovered from a witness alone. But the witness may have newer entries than the surviving member or
+// the backup from which the group is recovered. The recovery then appends those entries first, with the same result as
+// if the witness had replicated them.
 
 // ErrNotContinued means that a witness's log does not continue a member's log or a backup.
 var ErrNotContinued = errors.New("the log of the witness can't be used")
@@ -66,9 +68,9 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 		w.tail.First(), other.Last())
 }
 
-// appendTo copies the witness's entries into tail. shared is the last index at which the two logs agree; tail's later
-// entries are replaced. The callback store is called for each batch. The log is valid after every batch, so an
-// interrupted recovery can be repeated.
+// appendTo copies the witness's entries to a member's log, tail. It first truncates that log after the last index at
+// which the two agree (shared). It then appends the entries in batches, and calls store to persist each batch. The log
+// is valid after every batch, so an interrupted recovery can be repeated.
 func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store func(logmanager.Write) error) error {
 	if term := w.tail.HardState().Term; tail.HardState().Term < term {
 		tail.SetHardState(raft.HardState{Term: term})
@@ -96,8 +98,8 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 	return nil
 }
 
-// extend loads the log of the member in d, appends the witness's newer entries to it in memory, and returns the result.
-// It passes each batch of changes to the callback write, which may store or discard it.
+// extend returns the log of the member in directory d, with the witness's newer entries appended. It calls write to
+// persist each batch of changes; a dry run passes a function that does nothing.
 func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.Tail, error) {
 	if m := w.dir.Member; m.Cluster != d.Member.Cluster || m.Group != d.Member.Group {
 		return nil, fmt.Errorf("%w: %s belongs to group %s", raft.ErrWrongCluster, w.dir.Path, m.Group)
@@ -133,12 +135,12 @@ func CheckWitnessLog(dir, witnessDir string) (err error) {
 
 func discard(logmanager.Write) error { return nil }
 
-// UnpackForRecovery creates a data directory with the backup as its snapshot, and an empty log. The directory belongs
-// to the group from which the backup was taken. Its member can't vote, so it is useful only as input to
-// [RecoverWithWitness].
+// UnpackForRecovery turns a backup into a data directory that [RecoverWithWitness] can recover. The directory has the
+// backup as its snapshot and an empty log, and belongs to the group from which the backup was taken. Its member can't
+// vote until it is recovered.
 //
-// It fails, and creates nothing, unless the log in witnessDir has the entries that directly follow the backup. If d is
-// read-only, it only performs the checks.
+// The witness's log in witnessDir must have the entries that directly follow the backup. Otherwise UnpackForRecovery
+// fails, and creates nothing. If d is read-only, it only performs the checks.
 func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.SnapshotMeta, err error) {
 	backup, err = snapshot.ReconfigureExport(backup, func(m raft.SnapshotMeta) raft.Configuration {
 		// This callback changes nothing. It only captures the backup's metadata.
@@ -166,8 +168,7 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 	return meta, nil
 }
 
-// checkContinues returns an error unless the witness's log in witnessDir has the entries that directly follow the
-// snapshot meta.
+// checkContinues returns an error unless the log in witnessDir has the entries that directly follow the given snapshot.
 func checkContinues(witnessDir string, meta raft.SnapshotMeta) error {
 	w, err := openWitnessLog(witnessDir)
 	if err != nil {
