@@ -12,12 +12,12 @@ import (
 // other voter can be elected, and only until another one is up to date.
 const NeverLeader = -1
 
-// Witness is the [Peer].Priority of a member that keeps the log but no state, so that two full voters and a small third
-// machine can tolerate the loss of any one of them. It votes, serves no calls, and leads only until a full voter is up
-// to date. See node.Options.Witness.
+// Witness is the [Peer].Priority of a voter that stores the log but has no state machine. With a witness on a small
+// third machine, a group of two ordinary voters survives the loss of any one machine. A witness serves no client calls,
+// and leads only until an ordinary voter is up to date. See node.Options.Witness.
 //
-// At most one voter may be a witness, and it needs at least two full voters. A member never becomes a witness, or stops
-// being one. Releases without support for witnesses reject a configuration with this priority.
+// A group may have at most one voting witness, and then needs at least two ordinary voters. An existing member can't be
+// converted to or from a witness. Releases without support for witnesses reject a configuration with this priority.
 const Witness = -1000
 
 const maxAddrBytes = 256
@@ -46,17 +46,20 @@ type Configuration struct {
 	// Origin is a checksum of the group's initial configuration, or 0 if that is unknown. All later configurations
 	// repeat it, so that members that were started with different peers notice the mismatch.
 	Origin uint32
-	// Incarnations records, for each voter, the data directory whose votes count. See [Incarnation].
+	// Incarnations has the random ID of each voter's data directory. Votes with another ID don't count, because the
+	// voter may have lost its data. See [Incarnation].
 	Incarnations []Incarnation
-	// Moved lists the members that have changed their address, but whose data directories have no new ID
-	// ([Incarnation]) yet. While a member is listed, a copy of its data directory at the old address can still vote.
+	// Moved lists the members whose change of address is not complete. Such a member may have left a copy of its data
+	// directory at the old address, which could vote too. To invalidate that copy, the member gives its own directory a
+	// new ID ([Incarnation]), and then leaves this list.
 	Moved []PeerID
 	// Life is a random ID that the group gets when it is bootstrapped. A group that is bootstrapped again, or imported
 	// from a backup, gets a different ID, and the members of the two groups reject each other. Life is 0 if the group
 	// has had no leader yet, or if some members run a release that does not understand it.
 	Life uint64
-	// Recovery is the entry of the last forced recovery (see node.Node.ResetPeers), or zero if there was none. It
-	// distinguishes the recovered group from the members that the recovery has excluded.
+	// Recovery identifies the entry with which an operator last replaced the members by force, after a loss of quorum
+	// (see node.Node.ResetPeers). It is zero if that never happened. Members that were excluded then can be recognized
+	// by their older value.
 	Recovery LogID
 
 	// Descriptions holds the versions and labels that members have reported. See [Configuration.Description].
@@ -66,7 +69,8 @@ type Configuration struct {
 	Version uint32
 	// Verification says whether the states of the members were equal when they were last compared.
 	Verification Verification
-	// Schemas describe the commands that the members' programs can decode, the oldest program first.
+	// Schemas lists, for each version of the application that members run, the commands that it can decode. The oldest
+	// version comes first.
 	Schemas []Schema
 }
 
@@ -126,8 +130,8 @@ func (c *Configuration) Clone() Configuration {
 //
 //	index 17: voters [a=10.0.0.1:70 b=10.0.0.2:70 (priority 5)] learners [c=10.0.0.3:70]
 //
-// "outgoing" lists the old voters during a change, and "without a vote" those whose data directory
-// is new, see [Incarnation].
+// Two more lists may follow. "outgoing" has the old voters of a joint configuration. "without a vote" has the voters
+// whose votes don't count yet, because their data directory is new; see [Incarnation].
 func (c Configuration) String() string {
 	var b strings.Builder
 	if c.Index != 0 {

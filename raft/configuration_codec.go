@@ -86,7 +86,8 @@ func encode(w *wireConfiguration) (out []byte, err error) {
 
 // decode decodes data, and returns how many bytes it has read.
 func decode[T any](data []byte, into *T) (int, error) {
-	if len(data) == 0 { // ResetBytes would ignore nil, and keep the data of the last call
+	// Handle empty input here. A pooled decoder ignores ResetBytes(nil), and would keep its previous input.
+	if len(data) == 0 {
 		return 0, io.EOF
 	}
 	d := decoders.Get().(*codec.Decoder)
@@ -166,8 +167,8 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 	return c, nil
 }
 
-// maxConfigurationBytes is the limit of an encoded configuration. Every message that names a
-// snapshot contains one.
+// maxConfigurationBytes limits the size of an encoded configuration, which must fit into every message that carries a
+// snapshot's metadata.
 const maxConfigurationBytes = 64 << 10
 
 // checkSize limits the lengths of the lists before they are decoded, because an empty element is a single byte when
@@ -197,7 +198,8 @@ func checkSize(data []byte) error {
 			return fmt.Errorf("it has a list of %d members, the limit is %d", n, MaxMembers)
 		}
 	}
-	if n := listLength(lists.Incarnations); n > 2*MaxMembers { // both new and outgoing voters have incarnations
+	// This list has an element per voter. Allow twice the limit, because a joint configuration has old and new voters.
+	if n := listLength(lists.Incarnations); n > 2*MaxMembers {
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
 	}
 	for _, list := range [][]byte{
@@ -210,7 +212,8 @@ func checkSize(data []byte) error {
 	return nil
 }
 
-// listLength returns the length of an encoded list with 16 elements or more, and 0 for a shorter list.
+// listLength reads the length from the header of a msgpack array. It returns 0 for the short encoding of up to 15
+// elements, because such an array can't exceed any limit.
 func listLength(raw []byte) int {
 	switch {
 	case len(raw) > 2 && raw[0] == 0xdc:

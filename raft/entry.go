@@ -17,7 +17,8 @@ const (
 	EntryConfiguration EntryKind = 2 // a configuration, see [EncodeConfiguration]
 	EntryNoop          EntryKind = 3 // no data
 	EntryRestore       EntryKind = 4 // a chunk of a backup that is being restored
-	EntrySession       EntryKind = 5 // a command of a session; the state machine sees an EntryCommand
+	// EntrySession is a command with a client session for deduplication. The state machine sees it as an EntryCommand.
+	EntrySession EntryKind = 5
 )
 
 // Entry is an entry of the log (§5.3). Data must not be changed: the log, the state machine and the
@@ -30,11 +31,13 @@ type Entry struct {
 	head uint8  // the size of the frame's header, or 0 if the entry is not encoded yet
 	sum  uint32 // the frame's checksum
 
-	// Time is when the leader appended the entry, by its own clock unless the other voters' clocks contradict it. Every
-	// command has a time. The state machine gets the latest time in the log up to this entry, so the time never
-	// decreases from one entry to the next, and is the same on every member. If clocks were ahead and are then
-	// corrected, the time advances 10% slower until the clocks have caught up with it. Time is zero for entries that no
-	// leader has appended, such as the initial configuration.
+	// Time is when the leader appended the entry. The leader uses its own clock, unless the other voters' clocks show
+	// it to be wrong. Every command has a time. Time is zero for entries that no leader has appended, such as the
+	// initial configuration.
+	//
+	// The state machine sees the maximum of the times up to this entry. That value never decreases, and is the same on
+	// every member. If clocks were ahead and are set back, Time does not jump back, but advances 10% slower until the
+	// clocks catch up.
 	Time time.Time
 	Data []byte
 }
@@ -187,16 +190,17 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 type SnapshotMeta struct {
 	Last          LogID         // the last entry that it covers
 	Configuration Configuration // the configuration in effect at Last
-	// Time is the [Entry].Time that state machines see for the snapshot's last entry. It is zero while the snapshot is
-	// being installed.
+	// Time is the timestamp of the snapshot's last entry; see [Entry].Time. It is zero while the snapshot is being
+	// installed.
 	Time  time.Time
 	Bytes int64 // the snapshot's size, including its files
 	Files int   // how many files the state machine has added
-	State Index // the last entry that the state machine was given; at most Last
+	// State is the index of the last entry that was passed to the state machine. It is at most Last.Index.
+	State Index
 	// Mark is set for a metadata-only snapshot. It does not contain the state, because the state machine stores that
 	// itself (see fsm.Durable), or because the member is a [Witness].
 	Mark bool
-	// Restored is the entry with which a backup last replaced the state of the running group, or 0. It is recorded only
-	// for a state machine of package typed.
+	// Restored is the log index at which a backup was last restored into the running group, or 0 if none was. It is
+	// recorded only if the state machine is built with package typed.
 	Restored Index
 }

@@ -9,7 +9,7 @@ import (
 // Outcome says what is known about a command whose call returned an error. See [OutcomeOf].
 type Outcome uint8
 
-// The outcomes.
+// An Outcome has one of these values, which tell the caller whether a retry is safe.
 const (
 	// Unknown means that the command may have been committed, or may still be. A retry can apply it twice, unless it
 	// belongs to a session.
@@ -44,7 +44,8 @@ var (
 	ErrTransferring   = errors.New("leadership is being transferred")
 	ErrTermChanged    = errors.New("not the expected term")
 
-	// The session has expired, or does not know the command any longer. Begin another one.
+	// ErrSessionExpired means that the client session has expired, or can no longer tell whether the command is a
+	// duplicate. Start a new session.
 	ErrSessionExpired = errors.New("session expired")
 
 	// A limit is reached: too much work is pending, one command is too large, or the disk is full.
@@ -56,7 +57,7 @@ var (
 	ErrStopped = errors.New("stopped")
 	ErrFailed  = errors.New("member has failed")
 
-	// A membership change or a transfer of leadership was refused, or has failed.
+	// The following errors say why a membership change or a leadership transfer was rejected or has failed.
 	ErrChangeInProgress   = errors.New("a membership change is in progress")
 	ErrConfigurationStale = errors.New("not the expected configuration")
 	ErrBadConfiguration   = errors.New("invalid configuration")
@@ -67,7 +68,7 @@ var (
 	// This member was removed from the group.
 	ErrRemoved = errors.New("this member was removed from the group: stop it, or add it again")
 
-	// Data is missing or damaged.
+	// The following three errors mean that stored data is no longer available, or is damaged.
 	ErrCompacted = errors.New("entries were compacted")
 	ErrCorrupt   = errors.New("corrupt data")
 	ErrLostLog   = errors.New("the log is lost")
@@ -79,8 +80,8 @@ var (
 	// treat it as damage: keep the data, and run the program that wrote it.
 	ErrFormat = errors.New("unsupported format")
 
-	// A command or a backup needs a later version of the state machine than all members run, or a
-	// program is too old for its group. See node.Options.Version.
+	// ErrVersion means that a command or backup needs a newer version of the state machine than some member runs. It
+	// can also mean that a member's version is too old for its group. See node.Options.Version.
 	ErrVersion = errors.New("version too old")
 
 	// ErrWrongCluster means that another member or a data directory belongs to a different cluster or group.

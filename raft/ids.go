@@ -87,17 +87,18 @@ func validID(what, s, marks string) error {
 type HardState struct {
 	Term Term
 	Vote PeerID // empty if the member has not voted in this term
-	// Incarnation identifies the data directory; see [Incarnation]. It is set with the first write, and changes only
-	// when the member was rolled back, has changed its address, or was excluded by a forced recovery.
+	// Incarnation is the random ID of the member's data directory; see [Incarnation]. It is set with the first write.
+	// It changes only when votes under the old ID must stop counting: after the member has lost acknowledged entries,
+	// has changed its address, or was excluded by a forced recovery.
 	Incarnation uint64
 	// Lease is how long this member has promised a leader to vote for nobody else. After a restart it keeps that
 	// promise for the whole duration again, because it does not know how much is left.
 	Lease time.Duration
 }
 
-// AppendVote appends everything but the term, in the form in which stores write it next to the
-// term: the id of the candidate; if there is an incarnation, a zero byte and 8 bytes, little
-// endian; and if there is a lease, 8 more bytes for its nanoseconds.
+// AppendVote encodes all fields except Term, for a store to write, and appends them to b. The encoding starts with
+// Vote. If Incarnation or Lease is set, a zero byte and Incarnation follow. If Lease is set, it comes last, in
+// nanoseconds. Both numbers take 8 bytes, little endian.
 func (h *HardState) AppendVote(b []byte) []byte {
 	b = append(b, h.Vote...)
 	if h.Incarnation == 0 && h.Lease == 0 {

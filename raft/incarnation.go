@@ -2,30 +2,31 @@ package raft
 
 import "fmt"
 
-// Incarnation identifies the data directory whose votes count for a voter.
+// Incarnation pairs a voter with the random number that identifies its data directory. It protects the group from a
+// voter that has lost its data.
 //
-// A voter may come back with an empty directory, because its disk was replaced or a volume was not mounted. It has
-// forgotten its votes and acknowledgements, so counting new ones could elect two leaders or lose committed entries.
-// Therefore a directory gets a random number at its first use, and every vote and acknowledgement carries it. The
-// configuration records the numbers that count. The leader replicates its log to a voter with a new directory, and then
-// records the new number.
+// A voter may restart with an empty directory, because its disk was replaced or a volume was not mounted. It has
+// forgotten its votes and acknowledgements, so trusting it could elect two leaders or lose committed entries. Therefore
+// every vote and acknowledgement carries the directory's number, and counts only if the configuration records that
+// number. The leader records a new number only after it has replicated its log to the voter.
 //
-// A voter whose address has changed switches to a successor of its number, so that a copy of its directory at the old
-// address stops counting. The high 32 bits of a successor are the low 32 bits of its predecessor. A successor also
-// counts in a configuration that still records the predecessor.
+// A voter that changes its address may leave a copy of its directory behind. To invalidate the copy, the voter switches
+// to a new number whose high 32 bits are the low 32 bits of the old one. Such a number is also accepted while the
+// configuration still records the old one.
 //
-// The initial configuration of a group records no numbers, because the voters don't know each other's yet. So the first
-// election waits for all voters, because one of them may have data of an earlier group. After four election timeouts a
-// majority is enough, unless a voter has refused. The first leader records the numbers.
+// A group's initial configuration has no numbers; the first leader records them. As a substitute, the first election
+// waits for all voters, in case one of them has data of an earlier group. After four election timeouts a majority is
+// enough, unless a voter has refused.
 type Incarnation struct {
 	ID     PeerID
 	Number uint64
 }
 
-// Founded reports whether the configuration records incarnations, which means that the group has had a leader.
+// Founded reports whether the group has had a leader. The first leader records the IDs of the voters' data directories
+// in c.Incarnations, which is empty until then.
 func (c *Configuration) Founded() bool { return len(c.Incarnations) > 0 }
 
-// Incarnation returns the incarnation that is recorded for the voter, or 0 if there is none.
+// Incarnation returns the recorded ID of the voter's data directory, or 0 if there is none.
 func (c *Configuration) Incarnation(id PeerID) uint64 {
 	for i := range c.Incarnations {
 		if c.Incarnations[i].ID == id {
@@ -35,14 +36,16 @@ func (c *Configuration) Incarnation(id PeerID) uint64 {
 	return 0
 }
 
-// Counts reports whether the voter's vote counts if its data directory has the given incarnation.
+// Counts reports whether a vote counts towards a quorum, given the ID of the data directory that the voter is running
+// on. A voter whose disk was replaced has an unknown ID, and does not count; see [Incarnation].
 func (c *Configuration) Counts(id PeerID, incarnation uint64) bool {
 	listed := c.Incarnation(id)
 	return !c.Founded() || listed != 0 && incarnation != 0 &&
 		(incarnation == listed || uint32(incarnation>>32) == uint32(listed))
 }
 
-// withoutVote returns the voters whose votes don't count, because no incarnation is recorded for them.
+// withoutVote returns the voters whose votes don't count yet, because the leader has not recorded the IDs of their data
+// directories.
 func (c *Configuration) withoutVote() (list []Peer) {
 	if !c.Founded() {
 		return nil

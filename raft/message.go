@@ -18,8 +18,7 @@ type Message struct {
 
 // Body is the content of a message. A transport encodes it, but does not interpret it.
 type Body interface {
-	// Bulk reports whether the message may be large, or refers to large ones that were sent before it.
-	// A transport delivers bulk messages in order, but separately from the others, so that votes and
-	// heartbeats never wait for them.
+	// Bulk reports whether the message may be large, or must stay in order with large messages. A transport delivers
+	// bulk messages in order, but separately from other messages, so that they never delay votes and heartbeats.
 	Bulk() bool
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/internal/address"
 )
 
-// ParsePeers reads a list such as "n1=10.0.0.1:7000,n2=10.0.0.2:7000", for instance from a flag, an
-// environment variable or a file. Commas or line breaks separate the peers. Spaces around ids and
-// addresses, and a comma at the end, are ignored. An empty list has no peers.
+// ParsePeers parses a list such as "n1=10.0.0.1:7000,n2=10.0.0.2:7000", for instance from a flag, an environment
+// variable or a file. Commas or line breaks separate the peers. Spaces around ids and addresses, and a trailing comma,
+// are ignored. An empty list has no peers.
 //
-// It refuses what can't work, such as a:$PORT, port 70000, or one address for two peers. Addresses
-// for a custom dialer, such as unix:/run/raft.sock, are accepted, and so is localhost:0, with which
-// a lone member listens on any port.
+// It rejects obvious mistakes, such as an unexpanded variable ("a:$PORT"), port 70000, or two peers with the same
+// address. It accepts addresses for a custom dialer, such as "unix:/run/raft.sock". It also accepts "localhost:0",
+// which lets a group's only member listen on any free port.
 func ParsePeers(list string) ([]Peer, error) {
 	items, err := address.Split(list)
 	if err != nil {

@@ -6,7 +6,9 @@ import "slices"
 // package typed publish their schema, and the leader rejects a command that one of them could not apply.
 type Schema struct {
 	Members []PeerID
-	Data    string // interpreted by package typed; equal for programs with equal commands and types
+	// Data is an encoded description of the commands, which only package typed interprets. Programs with the same
+	// commands and types have the same Data.
+	Data string
 }
 
 func cloneSchemas(list []Schema) []Schema {
