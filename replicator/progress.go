@@ -18,7 +18,7 @@ import (
 // State is how entries are sent to a follower.
 type State uint8
 
-// These are the values of State.
+// A leader is in one of these replication states for each follower.
 const (
 	// Probe means that the leader does not know where the logs match. It sends one message at a time to find out.
 	Probe State = iota
@@ -41,72 +41,79 @@ type Progress struct {
 	State State
 	Match raft.Index
 	Next  raft.Index
-	// Applied is the follower's applied index, as of its last heartbeat reply. It decreases when the follower
-	// restarts. It is at least 1 if the follower reports it, and 0 for earlier releases and other libraries, which
-	// don't. The Raft core maintains it.
+	// Applied is the applied index from the follower's last heartbeat reply. It decreases when the follower restarts.
+	// It is 0 only if the follower has not reported it; old releases and other Raft libraries never do. Package core
+	// sets it.
 	Applied raft.Index
 
 	// LastReply is when the follower last replied. Until HasReplied is true, it is when the Progress was created.
 	LastReply  time.Duration
 	HasReplied bool
-	// Incarnation identifies the data directory that the follower is running on; see raft.Incarnation. All other
-	// fields describe that incarnation.
-	Incarnation      uint64
-	IncarnationSince time.Duration // when the leader first heard from this incarnation
+	// Incarnation is the random ID of the follower's data directory; see raft.Incarnation. The other fields are valid
+	// only for that directory.
+	Incarnation uint64
+	// IncarnationSince is when the follower first replied with its current data directory ID.
+	IncarnationSince time.Duration
 
-	// These fields let the leader tell the follower how stale its state may be, measured on the follower's own clock.
-	// The Raft core maintains them.
+	// These fields let a follower bound how stale its reads are, without synchronized clocks. The leader's heartbeats
+	// tell it: "the log up to FreshIndex has every write that was acknowledged before your clock showed FreshClock".
+	// Package core sets them.
 	//
-	// Clock is the follower's clock reading from its last reply. The leader copies Clock to Inquiry when it starts a
-	// heartbeat round, and Inquiry to FreshClock once a quorum has answered that round. So the log up to FreshIndex
-	// contains every write that was acknowledged before the follower's clock showed FreshClock.
+	// Clock is the follower's clock reading from its last reply. The leader saves it in Inquiry when it starts a round
+	// of heartbeats. Once a quorum has answered that round, the saved reading becomes FreshClock.
 	Clock, Inquiry, FreshClock uint64
 	FreshIndex                 raft.Index
 
-	// AnsweredRound is the latest heartbeat round that the follower has answered. LeasedRound is the latest round
-	// that it has answered with a lease promise. The Raft core maintains both.
+	// AnsweredRound is the latest round of heartbeats that the follower has answered. LeasedRound is the latest round
+	// in which it also supported the leader's lease, by promising to vote for nobody else for a while. Package core
+	// sets both.
 	AnsweredRound, LeasedRound uint64
 
-	// Forgetful is the last incarnation of the follower that turned out to lack entries that it had acknowledged, or
-	// 0. See LostLog.
+	// Forgetful is set when the follower turns out to have lost entries that it had acknowledged. It is the ID that the
+	// follower's data directory had then, or 0 if that has not happened. See LostLog.
 	Forgetful uint64
 
 	DiskFull bool // the follower's disk is so full that it is about to reject commands
 	NoRoom   bool // the follower has rejected commands for lack of space
 	Fetching bool // entries for the follower are being read from disk, so nothing is sent
-	// Declined counts the failed leadership transfers to this follower while the leader could not accept commands. Such
-	// a leader prefers the follower with the lowest count as its successor.
+	// Declined counts failed attempts to transfer leadership to this follower. Only a leader that can't accept commands
+	// counts them, in order to try the follower with the fewest failures next.
 	Declined int
 
 	limits       Limits
 	window       []sent // the unacknowledged messages with entries, oldest first; used only in Replicate
 	bytes        int    // the size of the entries in window
 	probeTimeout time.Duration
-	// congestionWindow is how many bytes may be in flight now: WindowBytes, or less after a loss. It grows quickly up
-	// to slowStartThreshold, which is half of the bytes that were in flight at that loss.
+	// congestionWindow limits the bytes in flight, as in TCP. It starts at Limits.WindowBytes, and shrinks when a
+	// message is lost. It then grows quickly up to slowStartThreshold, and slowly beyond it.
 	congestionWindow   int
 	slowStartThreshold int
 
-	probeInFlight bool   // a probe has been sent and not answered
-	firstProbe    uint32 // the number of the first probe sent for the current Next
-	lastProbe     uint32 // the number of the last probe sent
-	probeEmpty    bool   // the next message must not have entries; see OnHeartbeatReply
+	probeInFlight bool // a probe has been sent and not answered
+	// firstProbe is the sequence number of the first probe message sent for the current value of Next. Replies with
+	// lower numbers are stale.
+	firstProbe uint32
+	lastProbe  uint32 // the number of the last probe sent
+	// probeEmpty is true if the next AppendEntries must be empty, to test whether earlier messages were lost.
+	probeEmpty bool
 
-	Installing     raft.SnapshotMeta // the snapshot that the follower is installing, in state Snapshot
-	InstalledBytes int64             // how much of Installing the follower has received
-	CatchingUp     bool              // the follower is installing a snapshot, or still needs the entries after it
-	installSentAt  time.Duration     // when InstallSnapshot was last sent
-	progressedAt   time.Duration     // when the follower last made progress on the log or on a snapshot
+	Installing raft.SnapshotMeta // the snapshot that the follower is installing, in state Snapshot
+	// InstalledBytes is how many bytes of the snapshot the follower has received so far.
+	InstalledBytes int64
+	CatchingUp     bool          // the follower is installing a snapshot, or still needs the entries after it
+	installSentAt  time.Duration // when InstallSnapshot was last sent
+	progressedAt   time.Duration // when the follower last made progress on the log or on a snapshot
 
 	// received is the last index that the follower has received, whether or not it is durable.
 	received raft.Index
-	// waitingSince is when received last increased, or when the leader began to wait for a reply. probeTimeout
-	// runs from this time.
+	// waitingSince is when the leader began to wait for a reply, or when the follower last reported new entries. After
+	// probeTimeout from then, the leader checks whether messages were lost.
 	waitingSince time.Duration
-	// announcedCommit is the highest commit index sent to the follower together with, or after, the entries that it
-	// covers.
+	// announcedCommit is the highest commit index sent to the follower in a message that can't arrive before the
+	// committed entries.
 	announcedCommit raft.Index
-	// announcedEarly is the highest commit index sent by AnnounceOverdue, whose message may overtake the entries.
+	// announcedEarly is the highest commit index sent in a heartbeat without waiting for the follower to acknowledge
+	// the entries. The heartbeat may arrive before the entries; see AnnounceOverdue.
 	announcedEarly raft.Index
 }
 
@@ -116,9 +123,8 @@ type sent struct {
 	bytes int
 }
 
-// New returns the progress of a follower about which nothing is known yet. The first guess is that the follower has
-// the leader's whole log, up to last. If the follower does not confirm the receipt of a message within patience, the
-// leader probes it.
+// New returns the Progress for a follower about which nothing is known yet. Next starts just after the leader's last
+// index. The parameter patience is how long the leader waits for a reply before it checks whether a message was lost.
 func New(
 	id raft.PeerID, last raft.Index, limits Limits, patience, now time.Duration,
 ) *Progress {
@@ -178,7 +184,8 @@ func (p *Progress) MaySend() bool {
 	return p.probeEmpty || len(p.window) < p.limits.WindowMessages && p.bytes < p.congestionWindow
 }
 
-// ProbeEmpty reports whether the next message must not have entries, whatever is in flight.
+// ProbeEmpty reports whether the leader must send an empty AppendEntries next, to test whether earlier messages were
+// lost. That message is sent even if the flow control window is full.
 func (p *Progress) ProbeEmpty() bool { return p.probeEmpty }
 
 // BatchBytes returns how many bytes of entries the next message may have. A single entry may exceed
@@ -194,8 +201,8 @@ func (p *Progress) ProbeNumber() uint32 {
 	return max(p.lastProbe+1, 1)
 }
 
-// Sent records that a message was sent with n entries starting at Next. The entries have a total size of bytes, and
-// the message carries the commit index commit.
+// Sent records that the leader has sent an AppendEntries with n entries starting at Next. The last two arguments are
+// the total size of the entries, and the commit index in the message.
 func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {
 	p.announcedCommit = max(p.announcedCommit, min(commit, p.Next+raft.Index(n)-1))
 	p.probeEmpty = false
@@ -241,9 +248,9 @@ func (p *Progress) Accepted(now time.Duration, match raft.Index) bool {
 	return news
 }
 
-// growWindow is called for each acknowledged message. It doubles the congestion window up to the slow start
-// threshold. Above the threshold, the window grows by one batch for each full window that is acknowledged, as in TCP
-// (RFC 5681 §3.1).
+// growWindow enlarges the congestion window when a message of the given size is acknowledged, much like TCP (RFC 5681
+// §3.1). Below the slow start threshold, the window doubles. Above it, the window grows by about Limits.BatchBytes per
+// round trip.
 func (p *Progress) growWindow(bytes int) {
 	if p.congestionWindow < p.slowStartThreshold {
 		p.congestionWindow = min(2*p.congestionWindow, p.slowStartThreshold)
@@ -293,12 +300,11 @@ func (p *Progress) CompactableTo() raft.Index { return max(p.Match, p.Installing
 // full, or the connection over which it fetches the snapshot may be broken.
 func (p *Progress) Stuck(now, d time.Duration) bool { return now-p.progressedAt >= d }
 
-// Rejected records that the follower has rejected a message whose previous index was prev. probe is that message's
-// probe number, or 0 if it was not a probe. Rejected returns false if the rejection is stale.
+// Rejected handles the follower's rejection of an AppendEntries, and returns false if the rejection is stale. prev is
+// the message's prevLogIndex, and probe is its [Progress.ProbeNumber].
 //
-// A follower that rejects even Match, which it had acknowledged, has lost some or all of its log. To avoid concluding
-// that by mistake, such a rejection counts only if it answers a probe that was sent after the follower had
-// acknowledged Match.
+// A rejection with prev == Match means that the follower has lost entries that it had acknowledged. A delayed old
+// rejection would look the same, so it counts only if it answers a probe that was sent after that acknowledgement.
 func (p *Progress) Rejected(prev raft.Index, probe uint32) bool {
 	if prev == p.Match && prev > 0 && p.State == Probe && prev == p.Next-1 {
 		if probe == 0 || probe < p.firstProbe || probe > p.lastProbe {
@@ -317,8 +323,8 @@ func (p *Progress) Rejected(prev raft.Index, probe uint32) bool {
 // it had acknowledged.
 func (p *Progress) LostLog() bool { return p.Forgetful != 0 && p.Forgetful == p.Incarnation }
 
-// StartOver forgets what a follower that lost its log had acknowledged, so that replication to the same incarnation
-// can start again.
+// StartOver resets Match to 0 for a follower that has lost acknowledged entries, so that the leader can send them
+// again.
 func (p *Progress) StartOver() { p.Match, p.received, p.Forgetful = 0, 0, 0 }
 
 // Retreat returns to the state Probe, starting at next or at Match+1, whichever is higher. If messages were being
@@ -330,15 +336,15 @@ func (p *Progress) Retreat(next raft.Index) {
 	p.begin(Probe, max(next, p.Match+1))
 }
 
-// OnHeartbeatReply records the last index that the follower has received, according to its heartbeat reply.
-// Heartbeats can overtake entries, so a gap between sent and received entries does not prove a loss: the link may be
-// slow. But if the follower has received nothing for probeTimeout, the leader sends an empty AppendEntries,
-// which is queued behind the entries. By the time it arrives, the entries have either arrived or been lost, and the
-// follower accepts or rejects it accordingly. So entries in flight are never resent, and earlier delays don't matter
-// (a tail loss probe, RFC 8985 §7).
+// OnHeartbeatReply detects lost AppendEntries messages. Its argument is the last index that the follower reports to
+// have received, whether or not the entry is on its disk yet.
 //
-// Entries that were received but not acknowledged are waiting for the follower's disk. A restarted follower also
-// shows a gap, and must be probed before it may trust a commit index again.
+// Missing entries may just be slow, because heartbeats can overtake them. So the leader does not resend them at once.
+// After probeTimeout without progress, it sends an empty AppendEntries, which can't overtake them. The follower rejects
+// that message only if the entries were lost (a tail loss probe, RFC 8985 §7).
+//
+// A restarted follower also reports entries as missing. It needs the same probe before it may trust a commit index
+// again.
 func (p *Progress) OnHeartbeatReply(now time.Duration, received raft.Index) {
 	if p.State == Snapshot {
 		return
@@ -362,9 +368,9 @@ func (p *Progress) OnHeartbeatReply(now time.Duration, received raft.Index) {
 	p.probeEmpty = true
 }
 
-// AnnounceCommit returns the commit index that must be sent to the follower in a separate message, and records it as
-// sent. ok is false if no such message is needed: the follower lacks the entries, already knows the commit index, or
-// will learn it from a message in flight.
+// AnnounceCommit returns a commit index to send to an idle follower in a separate message, and records it as sent. The
+// index is at most Match. ok is false if that index has been sent already, or if the leader is still probing the
+// follower or sending it data.
 func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	i = min(commit, p.Match)
 	if p.State != Replicate || len(p.window) > 0 || i <= p.announcedCommit {
@@ -374,9 +380,11 @@ func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	return i, true
 }
 
-// AnnounceOverdue returns a commit index to send to the follower, if the follower has not been told yet that the index
-// overdue is committed. Unlike [Progress.AnnounceCommit], it includes entries that are sent but not acknowledged. The
-// message may overtake those entries, so AnnounceCommit announces the index again after the acknowledgement.
+// AnnounceOverdue is like [Progress.AnnounceCommit], but does not wait for entries in flight to be acknowledged. The
+// first argument is an earlier commit index that the follower should know by now. If that index has not been sent yet,
+// AnnounceOverdue returns the current commit index, capped at the last entry sent.
+//
+// The announcement may overtake the entries, so AnnounceCommit repeats it once they are acknowledged.
 func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok bool) {
 	if p.State != Replicate || min(overdue, p.Next-1) <= max(p.announcedCommit, p.announcedEarly) {
 		return 0, false
