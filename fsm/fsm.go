@@ -98,11 +98,12 @@ type SnapshotReader interface {
 type BatchApplier interface{ ApplyBatch(b *Batch) error }
 
 // LeaderWatcher is an optional interface of a [StateMachine] that needs to know when this member leads. OnLeaderStart
-// is called after all entries of earlier terms are applied. Each call is followed by one OnLeaderStop, with the
-// reason. Both are called in sequence with Apply, and don't delay the protocol.
+// is called after all entries of earlier terms are applied. Each OnLeaderStart is followed by one OnLeaderStop, with
+// the reason. Both are called in sequence with Apply, and don't delay the protocol.
 //
-// Two members may therefore both be between the two calls: a member that is partitioned, or whose Apply hangs, learns
-// late that another member leads. For work that only one member may do at a time, use node.Node.WhileLeading.
+// The callbacks don't provide mutual exclusion. If the old leader is partitioned or its Apply hangs, it may get
+// OnLeaderStop after the new leader has got OnLeaderStart. For work that only one member may do at a time, use
+// node.Node.WhileLeading.
 type LeaderWatcher interface {
 	OnLeaderStart(t raft.Term)
 	OnLeaderStop(cause error)
@@ -113,15 +114,14 @@ type LeaderWatcher interface {
 // between calls of Apply. After Restore it is called with that of the snapshot.
 type ConfigurationWatcher interface{ OnConfiguration(c raft.Configuration) }
 
-// Durable is an optional interface of a [StateMachine] that keeps its state on disk by itself, for instance in a
-// database. Pass node.Start the machine with its stored state: nothing is restored, and only later entries are
-// applied. A start therefore never reads or copies the state, however large it is.
+// Durable is an optional interface of a [StateMachine] that persists its own state, for instance in a database. After a
+// restart, pass it to node.Start with that state intact. The member restores no snapshot, and applies only the entries
+// that the state lacks. A start therefore never reads or copies the state, however large it is.
 //
-// Apply must store the index of the entry together with its effect, in one transaction. Likewise, Restore must store
-// the index of Meta().Last together with the new state. Otherwise a crash between the two writes would apply a
-// command twice, or not at all.
+// Apply must store the entry's index and its effect in one transaction. Restore must store the index of Meta().Last and
+// the new state in one transaction. Otherwise a crash could cause a command to be applied twice, or not at all.
 //
-// The member saves such a state only when a backup or another member needs it. Its own snapshots contain only
+// The member writes a full snapshot only when a backup or another member needs one. Its routine snapshots contain only
 // metadata, which records how far the log can be compacted.
 type Durable interface {
 	// Applied returns the index of the last entry in the state, or 0 if there is no state. It must first make that
@@ -169,6 +169,7 @@ func (b *Batch) Result(i int) any { return b.results[i] }
 // ApplyBatch, need it.
 func (b *Batch) Reset(entries []raft.Entry) {
 	b.Entries = entries
-	clear(b.results) // also release the old results beyond the new length
+	// Let the previous batch's results be garbage collected, even if the new batch is shorter.
+	clear(b.results)
 	b.results = append(b.results[:0], make([]any, len(entries))...)
 }
