@@ -19,8 +19,8 @@ type answer struct {
 // Reset forgets all answers, to start a new election.
 func (b *Ballot) Reset() { b.answers = b.answers[:0] }
 
-// Record records a voter's answer. Only its first answer counts, unless the voter has since restarted with another
-// data directory.
+// Record records whether a voter has granted its vote. Repeated answers are ignored. But an answer with a different
+// data directory ID (by.Number) replaces the voter's earlier answer.
 func (b *Ballot) Record(by raft.Incarnation, granted bool) {
 	at := slices.IndexFunc(b.answers, func(a answer) bool { return a.by.ID == by.ID })
 	if at < 0 {
@@ -30,8 +30,10 @@ func (b *Ballot) Record(by raft.Incarnation, granted bool) {
 	}
 }
 
-// Won reports whether a quorum granted its vote. In the first election of a group, a single rejection loses the
-// election: the rejecting voter may have the log of an earlier group with the same name; see [raft.Incarnation].
+// Won reports whether a quorum has granted its vote.
+//
+// The election that bootstraps a group is stricter: a single rejection loses it. The rejecting voter may have data that
+// shows that the group already exists; see [raft.Incarnation].
 func (b *Ballot) Won(c *raft.Configuration) bool {
 	if !c.Founded() && slices.ContainsFunc(b.answers, func(a answer) bool { return !a.granted }) {
 		return false
@@ -50,8 +52,8 @@ func (b *Ballot) Unanimous(c *raft.Configuration) bool {
 	})
 }
 
-// Answer returns the incarnation that the voter with the given id answered with, and whether the voter granted its
-// vote. The incarnation is 0 if the voter has not answered.
+// Answer returns a voter's recorded answer: the ID of its data directory (see [raft.Incarnation]), and whether it
+// granted its vote. The ID is 0 if the voter has not answered.
 func (b *Ballot) Answer(id raft.PeerID) (incarnation uint64, granted bool) {
 	for i := range b.answers {
 		if b.answers[i].by.ID == id {

@@ -2,7 +2,7 @@ package ballotbox
 
 import "github.com/jraft-go/jraft/raft"
 
-// Box holds the commit index (§5.3). A leader raises it by counting; a follower learns it from the
+// Box holds the commit index (§5.3). A leader computes it from the voters' match indexes; a follower learns it from the
 // leader.
 type Box struct {
 	commit    raft.Index
@@ -12,19 +12,20 @@ type Box struct {
 // Commit returns the commit index: every entry up to it is in the log of every future leader.
 func (b *Box) Commit() raft.Index { return b.commit }
 
-// Lead enables Count, for a leader whose term starts at index first.
+// Lead is called when this member becomes the leader, with the index of the first entry of its term. From then on,
+// [Box.Count] can advance the commit index.
 func (b *Box) Lead(first raft.Index) { b.termStart = first }
 
-// Retire disables Count, when this member stops being the leader.
+// Retire is called when this member stops being the leader. [Box.Count] then no longer advances the commit index.
 func (b *Box) Retire() { b.termStart = 0 }
 
 // OwnTermCommitted reports whether the leader has committed an entry of its own term. Only then
 // does its commit index cover everything that was ever acknowledged (§8, thesis §6.4).
 func (b *Box) OwnTermCommitted() bool { return b.termStart != 0 && b.commit >= b.termStart }
 
-// Count raises the commit index to what a quorum has on disk, and reports whether it rose. Entries
-// of earlier terms are not committed by counting (§5.4.2, Figure 8). They are committed together
-// with the first entry of the leader's own term.
+// Count advances the commit index to the highest index that a quorum has stored, and reports whether it changed. That
+// index must belong to the leader's own term: entries of earlier terms are committed only indirectly (§5.4.2, Figure
+// 8).
 func (b *Box) Count(c *raft.Configuration, match func(raft.PeerID) raft.Index) bool {
 	if b.termStart == 0 {
 		return false
