@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Actor is a state machine of package typed, which has work of its own: alarms, deliveries and background work. The
-// type parameter N is *node.Node. No method blocks.
+// Actor is a state machine of package typed that also starts work by itself: it fires timers, sends events to
+// consumers, and runs background functions. The type parameter N is *node.Node. No method blocks.
 type Actor[N any] interface {
 	// Attach is called before the member starts.
 	Attach(m Member[N])
@@ -21,16 +21,18 @@ type Actor[N any] interface {
 	Warnings() []Warning
 }
 
-// Named is an [Actor] whose group has a name beside its id.
+// Named is a state machine that can be told its group's name, for groups that have a name in addition to their ID.
 type Named interface {
-	// SetGroupName is called before the member starts, with a function that returns the name.
+	// SetGroupName gives the state machine a function that returns its group's name. It is called before the member
+	// starts.
 	SetGroupName(name func() string)
 }
 
 // Warning is a node.Finding about a whole group.
 type Warning struct{ Kind, Text string }
 
-// Member is what an [Actor] needs of its member, beyond the methods of a node.
+// Member gives a state machine (an [Actor]) access to the Raft member that runs it, including internals that node.Node
+// does not export.
 type Member[N any] interface {
 	// Node returns the member.
 	Node() N
@@ -46,7 +48,7 @@ type Member[N any] interface {
 	Life() context.Context
 	// Go runs f in a goroutine that Stop waits for. It does nothing if the member has stopped.
 	Go(f func())
-	// Pace limits how many commands the Host's actors propose concurrently on their own initiative. It blocks until a
-	// slot is free. Call done when the command has finished.
+	// Pace blocks until the state machine may propose a command of its own, such as an alarm's. It limits how many such
+	// commands are in flight across all groups of a Host. Call done when the command has finished.
 	Pace(ctx context.Context) (done func(), err error)
 }

@@ -1,5 +1,5 @@
-// Package bridge connects package cluster with packages node, typed and service, so that none of
-// them has to export what only the routing of calls needs.
+// Package bridge holds the internal interfaces between the packages cluster, node, typed and service. It lets them call
+// each other without adding to their public APIs.
 package bridge
 
 import (
@@ -47,7 +47,8 @@ type Inside[N, A, R any] interface {
 	SeemsDown(peer raft.PeerID) bool
 }
 
-// HostHandle gives the Host that embeds it an [Inside], and no exported method or field.
+// HostHandle is embedded in node.Host. It lets other packages of this module reach the Host's internals through
+// [InsideOf], without adding to the Host's public API.
 type HostHandle[N, A, R any] struct{ inside Inside[N, A, R] }
 
 // NewHostHandle wraps i, the interface to a node.Host's internals, in a handle that the Host can embed.
@@ -99,7 +100,8 @@ type Query[R any] struct {
 	Options []R
 	// Unless is the SHA-256 of a previous reply, or empty. If it is set, the query waits until its reply differs.
 	Unless []byte
-	// Poll selects Machine.Poll instead of Machine.Ask.
+	// Poll is true if the call is a long poll for a feed's events (Machine.Poll), and false for an ordinary query
+	// (Machine.Ask).
 	Poll bool
 	// Shape describes the caller's definition of the query; see Machine.CheckQuery.
 	Shape []byte
@@ -107,7 +109,8 @@ type Query[R any] struct {
 
 // Router forwards calls to the replicas of one group, on whichever process they run.
 type Router[R any] interface {
-	// StateMachine returns a state machine of the group's application, which does not hold the group's state.
+	// StateMachine returns a state machine that only serves to identify the group's application. It does not contain
+	// the group's data.
 	StateMachine() fsm.StateMachine
 	// Query returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)
@@ -115,7 +118,8 @@ type Router[R any] interface {
 	KeysMayExpire() bool
 }
 
-// Handle gives the typed.Target that embeds it a [Router], and no exported method or field.
+// Handle is embedded in cluster.Group. It lets package typed get the group's [Router] through [RouterOf], without
+// adding to the group's public API.
 type Handle[R any] struct{ router Router[R] }
 
 // NewHandle returns the handle for a router.

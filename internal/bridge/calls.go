@@ -44,7 +44,7 @@ type callTable struct {
 	counters []CallCounters
 }
 
-// CountersOf returns the counters of the methods, in the same order.
+// CountersOf returns a slice whose element i holds the counters of methods[i].
 func (c *Calls) CountersOf(methods []Method) []CallCounters {
 	key := fmt.Sprintf("%#v", methods)
 	c.mu.Lock()

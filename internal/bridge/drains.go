@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains holds the callbacks between a cluster and the autopilot of its directory group, the Raft group that stores the
-// catalog of groups. The autopilot asks which members are drained and so should not vote, and whether this process
-// needs the leader. It also reports the machines that peer discovery has reached.
+// Drains holds the callbacks that a cluster gives to the autopilot, which manages the members of the cluster's metadata
+// group. Through them, the autopilot asks which processes are being emptied of replicas and so should not vote, and
+// whether this process is waiting for the leader. It also reports the peers that it has discovered.
 //
 // The autopilot embeds Drains. Drains has no exported method, so it adds nothing to the autopilot's API.
 type Drains struct {
@@ -19,13 +19,14 @@ type Drains struct {
 
 func (d *Drains) drains() *Drains { return d }
 
-// DrainsHolder is whatever embeds [Drains].
+// DrainsHolder is implemented by any type that embeds [Drains].
 type DrainsHolder interface{ drains() *Drains }
 
 // SetDrained sets the function that [Drained] calls.
 func SetDrained(h DrainsHolder, f func(raft.PeerID) bool) { h.drains().drained.Store(&f) }
 
-// Drained reports whether a member is drained. By default none is.
+// Drained reports whether the process id is being emptied of its replicas, and so should not vote. It returns false
+// until [SetDrained] is called.
 func Drained(h DrainsHolder, id raft.PeerID) bool {
 	f := h.drains().drained.Load()
 	return f != nil && (*f)(id)
@@ -34,14 +35,16 @@ func Drained(h DrainsHolder, id raft.PeerID) bool {
 // SetNeedsLeader sets the function that [NeedsLeader] calls.
 func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
 
-// NeedsLeader reports in needs whether the process can't work until it reaches the leader. directory is true if the
-// pilot's group is the directory group of a cluster.
+// NeedsLeader reports whether this process is unable to work until it reaches the group's leader. The second result is
+// true if h belongs to a cluster's directory group, which stores the catalog of groups. For other groups both results
+// are false.
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil
 }
 
-// SetMet sets the function that [Met] calls. It must not block.
+// SetMet registers f to be called whenever peer discovery has exchanged a message with a peer; see [Met]. f must not
+// block.
 func SetMet(h DrainsHolder, f func(raft.PeerID)) { h.drains().met.Store(&f) }
 
 // Met calls the callback set by [SetMet], if any, to announce that peer discovery has exchanged a message with the peer

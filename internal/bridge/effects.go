@@ -8,17 +8,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A held group runs no side effects until it is released. ReleaseName is the name of the command that releases it, and
-// Release is the encoding of that command in the log.
+// ReleaseName is the name of the command that resumes a group's side effects, such as alarms, after a restore has
+// suspended them. Release is the encoding of that command in the log.
 const (
 	ReleaseName = "\xc1release"
 	Release     = "\xc1t\x01\x00\x00\x08" + ReleaseName
 )
 
-// HeldWarning is the kind of the health warning for a group whose side effects are on hold.
+// HeldWarning identifies the health warning for a group that was restored with its side effects, such as alarms and
+// event delivery, suspended.
 const HeldWarning = "held"
 
-// Holdable is a state machine whose side effects can be put on hold.
+// Holdable is a state machine whose side effects, such as alarms and event delivery, can be suspended when a backup is
+// restored.
 type Holdable interface {
 	// Held reports whether side effects are on hold in the state that this member has applied.
 	Held() bool
@@ -27,8 +29,8 @@ type Holdable interface {
 // RestoreNoter is a state machine that needs the log index at which a backup was last restored. The member records that
 // index in raft.SnapshotMeta.Restored.
 type RestoreNoter interface {
-	// NotesRestore reports whether a restore in a group with this configuration is recorded. The result must depend
-	// only on c, because the method is called again whenever the restore is replayed.
+	// NotesRestore reports whether the member should record the log index at which a backup is restored, given the
+	// group's configuration c. The result must depend only on c, so that replaying the log gives the same answer.
 	NotesRestore(c raft.Configuration) bool
 }
 
@@ -40,17 +42,18 @@ const DeletionPatience = time.Minute
 
 // Delivering is a state machine that may deliver events. Only AwaitDeliveries blocks.
 type Delivering interface {
-	// MayDeliver reports whether the group may have events to deliver: this program has registered a typed.Feed, or the
-	// applied state records a delivery's progress. A feed without deliveries counts, because another member may run a
-	// program that delivers its events.
+	// MayDeliver reports whether the group may have events to send to consumers. That is so if the state records a
+	// consumer's progress, or if this program has any typed.Feed. Even a feed without consumers counts, because another
+	// member's release may have registered some.
 	MayDeliver() bool
-	// Undelivered returns how many events wait in the state that this member has applied. An event counts once for each
-	// delivery that has yet to send it, even if only the state knows that delivery, and this member's program does not.
+	// Undelivered returns the number of unsent events in this member's state. An event counts once for each consumer
+	// that has yet to receive it. That includes consumers that only another release of the application has registered.
 	Undelivered() uint64
-	// AwaitDeliveries returns "" once all events in the applied state are delivered. If deliveries are on hold, or ctx
-	// ends first, it returns a message that says how many events remain, and what to do. The message includes discard,
-	// which says how to delete a group together with its events.
+	// AwaitDeliveries waits until all events in the applied state are delivered, and returns "". If delivery is
+	// suspended or ctx ends first, it returns a message for the operator with the number of remaining events. The
+	// argument discard is a text for that message, which explains how to delete the group anyway.
 	AwaitDeliveries(ctx context.Context, discard string) (waiting string)
-	// RefuseCommands makes the member reject all commands that could append events, until reopen is called.
+	// RefuseCommands makes the member reject the application's commands until reopen is called, so that no new events
+	// are appended.
 	RefuseCommands() (reopen func())
 }

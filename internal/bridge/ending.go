@@ -1,19 +1,20 @@
 package bridge
 
-// End is the last command of a cluster's group that is being deleted. A state machine of package typed answers End, all
-// later commands and all queries with [ErrNoGroup].
+// End is the command that marks a cluster's group as deleted. From this entry on, a state machine of package typed
+// fails every command and query with [ErrNoGroup].
 const End = "\xc1end"
 
-// Ending is a state machine that knows [End].
+// Ending is a state machine that supports [End], the command that marks its group as deleted.
 type Ending interface {
 	// Ended reports whether the state machine has applied [End].
 	Ended() bool
 }
 
-// Staged is a state machine whose group may be bootstrapped in order to restore a backup into it.
+// Staged is a state machine that can mark a newly bootstrapped group as still waiting for a backup to be restored into
+// it.
 type Staged interface {
-	// AwaitBackup flags the empty state of an initial member as waiting for a backup. Snapshots keep the flag, so only
-	// restoring a backup clears it.
+	// AwaitBackup marks the empty state of a newly bootstrapped group as waiting for a backup. The mark is saved in
+	// snapshots, and only restoring a backup clears it.
 	AwaitBackup()
 	// AwaitsBackup reports whether the state is still waiting for a backup.
 	AwaitsBackup() bool

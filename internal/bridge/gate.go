@@ -5,19 +5,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// CheckCommand returns an error if a program with the given schema could not apply cmd in a group of the given version.
-// The only user code that it may run is a codec.
+// CheckCommand returns an error if a member could not apply cmd. schema is that member's description of the commands
+// that it can decode, and version is the group's application version. The function runs no user code, except for a
+// custom codec.
 type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
-// gated is a state machine of package typed.
+// gated is a state machine that lets the leader check, before appending a command, that every member can decode it.
+// Package typed implements it.
 type gated interface {
-	// Gate returns the data of the machine's raft.Schema, and the function that checks commands against a schema. If
-	// wrapped is true, another state machine wraps this one, so the check accepts the wrapper's commands too.
+	// Gate returns a description (schema) of the commands that the machine can decode, and a function that checks a
+	// command against any member's schema. Set wrapped if another state machine wraps this one. The function then lets
+	// commands in other formats pass, because they are meant for the wrapper.
 	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
 }
 
-// GateOf returns the schema of the commands that sm can decode, and its check. Both are zero unless sm is or wraps a
-// state machine of package typed.
+// GateOf returns a description (schema) of the commands that sm can decode, and a function that checks a command
+// against any member's schema. Both are zero unless sm is or wraps a state machine of package typed.
 func GateOf(id raft.PeerID, sm fsm.StateMachine) (schema string, check CheckCommand) {
 	g := Find[gated](sm)
 	if g == nil {

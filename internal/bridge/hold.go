@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// VersionHold lets the state machine that embeds it prevent upgrades of the group's version
-// (raft.Configuration.Version). Setting a lower node.Options.Version would do that too, but would stop the member if
-// the group's version had already risen.
+// VersionHold is embedded by a state machine that needs to keep the group's application version
+// (raft.Configuration.Version) from rising. Lowering node.Options.Version is no substitute, because a member stops if
+// the group's version is already higher than its own.
 type VersionHold struct{ held atomic.Bool }
 
 // HoldVersion prevents the group's version (raft.Configuration.Version) from rising for as long as this member runs.

@@ -21,7 +21,7 @@ func (d Delayed) Error() string { return d.Err.Error() }
 // Unwrap is for [errors.Is].
 func (d Delayed) Unwrap() error { return d.Err }
 
-// KeyExpired is the error of a command that has reached the log after the expiry of its key.
+// KeyExpired is the error of a command that has reached the log after its idempotency key expired.
 type KeyExpired struct {
 	// Now is the time of the command's entry.
 	Now time.Time
@@ -33,7 +33,8 @@ func (e KeyExpired) Error() string {
 		"; this attempt has not run, but an earlier one may have"
 }
 
-// ErrKeyIgnored is the error of a command without a key whose context is from [WithRetry].
+// ErrKeyIgnored means that a client has retried a request (see [WithRetry]), but the handler did not pass the
+// idempotency key to the command. The command is rejected, because it might be applied twice.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")
 
@@ -47,7 +48,8 @@ func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // KeyKeeper is a state machine with a table of idempotency keys.
 type KeyKeeper interface {
-	// KeyPressure returns the table's limit, and the times until which the table stays at least three quarters full
-	// (high) and completely full (full), if no key is added. It does not wait for commands.
+	// KeyPressure reports how full the table of idempotency keys is. limit is its capacity. Assuming that no key is
+	// added, high is when expiring keys bring it below 75% of the capacity, and full is when they bring it below 100%.
+	// KeyPressure does not wait for running commands.
 	KeyPressure() (limit uint64, high, full time.Time)
 }

@@ -11,16 +11,16 @@ var ErrFinal = errors.New("a retry would fail in the same way")
 // Final returns err with the mark [ErrFinal], and with the same text. It returns nil for nil.
 func Final(err error) error { return withMark(err, ErrFinal) }
 
-// ErrKeyUnused marks the refusal of a command whose idempotency key was looked up in a current state, and was not
-// found. Only such a refusal may tell a caller with a key that nothing has changed. The mark is preserved when the
-// error is sent to another process.
+// ErrKeyUnused is wrapped by the error of a rejected command if an up-to-date state shows that its idempotency key is
+// unused. Only then may the caller be told that no attempt has changed anything. errors.Is still finds it after the
+// error was sent to another process.
 var ErrKeyUnused = errors.New("no command has run with the key")
 
 // KeyUnused returns err with the mark [ErrKeyUnused], and with the same text. It returns nil for nil.
 func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
 
-// ErrKeyUnchecked marks the refusal of a typed command whose idempotency key is not known to be unused. Every refusal
-// of a command with a key has either this mark or [ErrKeyUnused].
+// ErrKeyUnchecked is wrapped by the error of a rejected command if an earlier call with the same idempotency key may
+// have been applied. If the key is known to be unused, the error wraps [ErrKeyUnused] instead.
 var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
 
 func withMark(err, mark error) error {
@@ -30,7 +30,7 @@ func withMark(err, mark error) error {
 	return &marked{err, mark}
 }
 
-// marked is an error in which [errors.Is] also finds a mark.
+// marked wraps an error so that [errors.Is] also matches the sentinel in the field mark. The error's text is unchanged.
 type marked struct {
 	error
 	mark error

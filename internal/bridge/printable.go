@@ -27,7 +27,8 @@ type Printable interface {
 type PrintedCommand struct {
 	// Name is empty if the command can't be decoded.
 	Name string
-	// Kind is "command", "alarm", or "library" for a command that the application has not registered itself.
+	// Kind is "command" or "alarm" if the application has registered the command, and "library" if it is built into
+	// this library.
 	Kind string
 	// Key is the hash of the idempotency key, or nil.
 	Key []byte
@@ -42,10 +43,13 @@ type Outcome string
 
 // These are the outcomes, as they are printed.
 const (
-	Applied  Outcome = "applied"
-	Refused  Outcome = "refused"  // the method has returned an error
-	Repeated Outcome = "repeated" // a retry was answered from the table of keys or sessions
-	Rejected Outcome = "rejected" // the library has not called the method
+	Applied Outcome = "applied"
+	Refused Outcome = "refused" // the method has returned an error
+	// Repeated means that the command was recognized as a retry, by its idempotency key or its client session, and did
+	// not run again.
+	Repeated Outcome = "repeated"
+	// Rejected means that this library has turned the command down without running the application's code.
+	Rejected Outcome = "rejected"
 	Panicked Outcome = "panicked"
 	Failed   Outcome = "failed" // this program can't apply the entry
 )

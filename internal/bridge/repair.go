@@ -2,27 +2,30 @@ package bridge
 
 import "github.com/jraft-go/jraft/raft"
 
-// Repair holds the settings with which a cluster repairs itself through package placement. A repair does not remove a
-// new replica that is still copying data, however slowly. It leaves that replica to the next plan.
+// Repair holds the settings that a cluster passes to package placement when it repairs its groups automatically. In
+// this mode, a new replica that is still copying data is never removed for being slow. The next round of repairs deals
+// with it.
 type Repair struct {
-	// Proceed is called before each action of a step. An error cancels the step.
+	// Proceed is called before each action that the repair takes on a group. If it returns an error, the current step
+	// of the repair plan is canceled.
 	Proceed func(raft.GroupID) error
-	// Drained lists the processes that are being emptied of replicas. A repair uses only this list: it neither reads
-	// nor propagates the drain records that the Hosts store.
+	// Drained lists the processes that are being emptied of replicas. Each Host also stores its own record of such
+	// processes, but an automatic repair neither reads nor propagates those records.
 	Drained []raft.PeerID
 	// Crashing lists the processes that are in a crash loop.
 	Crashing []raft.PeerID
 }
 
-// Repairs holds a [Repair]. placement.Cluster embeds it, and it has no exported method.
+// Repairs is embedded in placement.Cluster. It lets this module attach [Repair] settings to a Cluster without adding to
+// the public API.
 type Repairs struct{ held *Repair }
 
 func (r *Repairs) repairs() *Repairs { return r }
 
-// RepairsHolder is whatever embeds [Repairs].
+// RepairsHolder is implemented by any type that embeds [Repairs].
 type RepairsHolder interface{ repairs() *Repairs }
 
-// SetRepair stores r in h.
+// SetRepair attaches the settings of an automatic repair to h, which is a placement.Cluster.
 func SetRepair(h RepairsHolder, r *Repair) { h.repairs().held = r }
 
 // RepairOf returns the [Repair] that SetRepair stored in h, or nil.

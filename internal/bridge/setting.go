@@ -6,7 +6,7 @@ type WrongSetting struct{ error }
 // Unwrap returns the error.
 func (e WrongSetting) Unwrap() error { return e.error }
 
-// Setting returns err as a [WrongSetting], or nil.
+// Setting wraps err in a [WrongSetting]. It returns nil if err is nil.
 func Setting(err error) error {
 	if err == nil {
 		return nil

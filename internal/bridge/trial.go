@@ -12,13 +12,13 @@ import (
 type Trier interface {
 	// NeedsTrial reports whether cmd must be passed to Try.
 	NeedsTrial(cmd []byte) bool
-	// Try does a dry run of cmd as if it were the log entry with the ID next, and undoes its changes. It returns the
-	// command to propose, or an error if cmd must be rejected. If confirmed is false, the state may be that of a
-	// deposed leader, so the caller must not trust an error.
+	// Try test-runs cmd on the local state as if it were the log entry with the given ID, and rolls it back. It returns
+	// the bytes to propose, or an error if cmd must be rejected. The caller sets confirmed if it knows that the local
+	// state is up to date. Otherwise it must not trust an error.
 	//
-	// Try may return both an error and a command. That command only records the rejection. The caller proposes it if
-	// the call may be a retry in a client session, because only the log can tell whether an earlier attempt was
-	// applied.
+	// Along with an error, Try may return a command that only records the rejection. The caller proposes that command
+	// if the request may be a retry in a client session. Only applying the entry shows whether an earlier attempt has
+	// succeeded.
 	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
