@@ -24,7 +24,8 @@ func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (
 	return true, nil
 }
 
-// planned returns a function that reports whether a process is the target of a remaining step of the given kind.
+// planned returns a predicate that reports whether the plan still has a step of the given kind whose To field is a
+// given process.
 func (j *job) planned(kind string) func(raft.PeerID) bool {
 	return func(id raft.PeerID) bool {
 		return slices.ContainsFunc(j.steps, func(s Step) bool { return s.Kind == kind && s.To == id })
@@ -50,9 +51,9 @@ func (j *job) storeAddresses(
 	return false, j.change(ctx, g, edits)
 }
 
-// locate sends each replica the addresses of all others, until the group has elected a leader. It then stores a new
-// address only for the members that the leader can't reach. A configured address that works is kept, because it may be
-// a DNS name.
+// locate repairs a group that has no leader because its members' addresses have changed. It tells each replica where
+// the others are, until they elect a leader. It then updates the configuration, but only for members that the leader
+// can't reach. An address that still works is kept, because it may be a DNS name.
 func (j *job) locate(ctx context.Context) (bool, error) {
 	g, err := j.inspect(ctx)
 	if err != nil {
@@ -60,7 +61,9 @@ func (j *job) locate(ctx context.Context) (bool, error) {
 		for _, id := range j.contacts {
 			hints.Add("member", string(id)+"="+j.processes[id].Addr)
 		}
-		for _, id := range j.contacts { // ignore errors: a majority is enough, and the next inspect shows the result
+		// Send the addresses to every replica. Ignore errors: a majority is enough to elect a leader, and the caller
+		// retries until there is one.
+		for _, id := range j.contacts {
 			_ = j.post(ctx, id, "placement/locate", hints, &struct{}{})
 		}
 		return false, err

@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	defaultPatience = 30 * time.Second // long enough for several elections
+	// defaultPatience is how long a step may go without progress by default. It allows for several elections.
+	defaultPatience = 30 * time.Second
 	firstPause      = 10 * time.Millisecond
 	maxPause        = time.Second
 )
 
-// job executes the steps of one group. It chooses each action from the state that the leader has just reported, so it
-// does not matter who took the earlier actions, or whether their replies arrived.
+// job executes the steps of a plan that concern one group. Before each action, it fetches the group's current state
+// from the leader. It therefore copes with lost replies, and with other clients that work on the same group.
 type job struct {
 	*survey
 	targets  *targets
@@ -30,11 +31,12 @@ type job struct {
 	phase    func(string)
 	contacts []raft.PeerID // the processes that may know the leader, the likeliest leader first
 
-	// The remaining fields track the plan step that is being executed.
+	// The remaining fields describe the progress of the current step, steps[0].
 	added bool // the step has asked the leader to add a learner
 	// copying is true if the new replica was still catching up when it was last polled.
-	copying    bool
-	reached    balance.CatchUp // the last progress that the new replica reported
+	copying bool
+	// reached is how far the new replica had caught up when it was last polled.
+	reached    balance.CatchUp
 	progressed time.Time
 	// cutOff is true if the new replica was running at its last report, but the leader did not reach it.
 	cutOff bool
@@ -46,8 +48,8 @@ func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.cutOff, j.reached = false, false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
-		// During an automatic repair, let a slow new replica keep catching up. Strip the error's type (targetError), so
-		// that the caller does not choose another process for the replica.
+		// The new replica is slow but still catching up, so an automatic repair leaves it in place. Return a plain
+		// error, because a targetError would make the caller start over on another process.
 		return errors.New(err.Error())
 	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
@@ -136,7 +138,8 @@ func (j *job) post(ctx context.Context, to raft.PeerID, path string, q url.Value
 		return fmt.Errorf("%s is not among the processes that answer", to)
 	}
 	q.Set("group", string(j.group))
-	q.Set("timeout", (requestTime - time.Second).String()) // shorter than our own timeout, for a more specific error
+	// Make the server time out before this client does, because the server's error is more specific.
+	q.Set("timeout", (requestTime - time.Second).String())
 	u := j.urls[to].JoinPath(path)
 	u.RawQuery = q.Encode()
 	if err := j.send(ctx, http.MethodPost, u, nil, out); err != nil {

@@ -19,14 +19,14 @@ import (
 var errNoNotices = errors.New("all processes that answer run a release that can't store drains and deletions; " +
 	"upgrade them first")
 
-// addNotices merges deletion and drain records into the set that this survey uses.
+// addNotices adds records of deleted groups and drained processes to s, in memory only.
 func (s *survey) addNotices(records notice.Board) {
 	s.notices = s.notices.Merge(records)
 	s.processes.Heed(s.notices)
 }
 
-// publish sends every process the deletion and drain records that it lacks, so that the records outlive the processes
-// that stored them first. It returns the result for each process whose release can store such records.
+// publish brings each process's list of deleted groups and drained processes up to date, so that the list survives the
+// loss of any process. It returns the result per process, and omits those whose release is too old to store the list.
 func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.processes)),
 		func(id raft.PeerID) bool { return s.processes[id].Notices == nil })
@@ -55,7 +55,8 @@ func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board
 	if b.Empty() {
 		return nil
 	}
-	text, _ := json.Marshal(b) // can't fail: a Board has only strings and numbers
+	// Marshal can't fail, because b contains only strings and numbers.
+	text, _ := json.Marshal(b)
 	form := url.Values{"id": {string(to)}, "notices": {string(text)},
 		"timeout": {(requestTime - time.Second).String()}}
 	u := s.urls[to].JoinPath("placement/notices")
@@ -65,15 +66,16 @@ func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board
 	return nil
 }
 
-// stateSteps maps each kind of step that sets the state of a process to that state.
+// stateSteps maps the step kinds drain, retire and resume to the state in which they leave a process.
 var stateSteps = map[string]notice.State{
 	balance.StepDrain: notice.Drained, balance.StepRetire: notice.Retired,
 	balance.StepResume: notice.Active,
 }
 
-// setState marks the process id as active, drained or retired, and sends that record to all processes. If process id is
-// reachable and supports such records, it must store the record itself. Otherwise it is enough that any one process
-// stores it, because planning merges the records of all processes.
+// setState marks a process as active, drained or retired, and sends the new state to all processes.
+//
+// It succeeds if the affected process stores the state. If that process is unreachable or runs an old release, any
+// other process will do, because planning merges the records of all processes.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
 	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {
@@ -97,8 +99,8 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	return failure
 }
 
-// deleteGroup tells all processes to record that a group is deleted. It first checks that enough of them can do so to
-// leave the group without a quorum, and otherwise changes nothing.
+// deleteGroup tells all processes to record that a group is deleted. It changes nothing if the voters that would miss
+// the deletion could still form a quorum.
 func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
 	records := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {

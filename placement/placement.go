@@ -45,7 +45,7 @@ type Cluster struct {
 	repairing //lint:ignore U1000 package bridge reaches it through its method
 }
 
-// repairing lets package cluster use a [Cluster] for its automatic repairs.
+// repairing is embedded in [Cluster] as an internal hook, through which package cluster runs its automatic repairs.
 //
 //lint:ignore U1000 see the field
 type repairing = bridge.Repairs
@@ -62,28 +62,28 @@ type Plan struct {
 
 // Step is one change of one group, or of a process.
 type Step struct {
-	// Kind is one of these. Later releases may add some.
+	// Kind says what the step does. From, To, Voters and Life refer to the fields below. Later releases may add kinds.
 	//
 	//	move      replaces the replica on From with one on To
-	//	add       adds a voter on To, unless the group has Voters of them by then
+	//	add       adds a voter on To, unless the group already has at least Voters voters
 	//	transfer  makes To the leader
 	//	start     starts a replica on To, a member that has lost its data
-	//	cancel    removes the learner, or its special priority, that an unfinished move has left on To
+	//	cancel    undoes an unfinished move: it removes the learner on To, or resets its temporary priority
 	//	delete    deletes the data of From, which is no longer a member
-	//	address   stores the address that the process of the member To has now
+	//	address   stores the current address of To in the group's configuration
 	//	locate    tells a group without a leader where its members are, and stores the new addresses
 	//
-	// The next kinds apply only to the group with the ID in Life, so they never touch a later group of the same name.
+	// Two kinds delete a group. They check its unique ID (Life), so they never touch a later group of the same name.
 	//
-	//	delete-group  records that the group is deleted, after which its replicas end by themselves
-	//	purge         deletes the data that From has of the deleted group
+	//	delete-group  records that the group is deleted, after which its replicas delete themselves
+	//	purge         deletes the group's leftover data on From
 	//
-	// The last kinds have no Group. The first three run before all other steps, and confirm runs after them.
+	// Four kinds concern a whole process, and have no Group. Drain, retire and resume run first, and confirm runs last.
 	//
-	//	drain     records that From takes no replicas, until a step resume
+	//	drain     records that From takes no replicas, until it is resumed
 	//	retire    records that From never takes replicas again
 	//	resume    ends the drain of To
-	//	confirm   fails unless the answers show that From has no replica, and is in no group
+	//	confirm   fails unless the processes report that From has no replica, and is in no group
 	Kind   string       `json:"kind"`
 	Group  raft.GroupID `json:"group"`
 	From   raft.PeerID  `json:"from,omitempty"`
@@ -148,12 +148,12 @@ type Load struct {
 	LeadersAfter  int         `json:"leaders_after"`
 }
 
-// Rebalance returns a plan that spreads the voters of each group over the zones. As far as zones and priorities allow,
-// the plan also gives every process the same number of replicas and of leaders.
+// Rebalance returns a plan that spreads the voters of each group over the failure zones. As far as zones and leader
+// priorities allow, the plan also gives every process the same number of replicas and of leaders. Rebalance fails
+// unless every process in c.Addrs answers.
 //
-// In addition, the plan cleans up after interrupted moves, recreates the replicas of a process that has lost its disk,
-// and updates the addresses of processes that have moved. Drained processes in Addrs accept replicas again. Rebalance
-// fails unless all addresses answer.
+// The plan also cleans up after interrupted moves, recreates the replicas of a process that has lost its disk, and
+// updates changed addresses. If a drained process is listed in c.Addrs, the plan puts it back into service.
 func (c Cluster) Rebalance(ctx context.Context) (Plan, error) { return c.rebalance(ctx, true) }
 
 // RebalanceLeaders is like Rebalance, but only transfers leadership. No data is copied.
@@ -173,9 +173,9 @@ func (c Cluster) rebalance(ctx context.Context, replicas bool) (Plan, error) {
 	return s.export(s.processes.Rebalance(replicas)), nil
 }
 
-// Drain plans to move all replicas off a process, which may be down. All processes store that it is
-// drained. From then on no plan gives it a replica, until a [Cluster.Rebalance] has its address in
-// Addrs, or a [Cluster.Move] names it as the target.
+// Drain returns a plan that moves all replicas off a process, which may be down. Running the plan also records the
+// drain on all processes, so that later plans put no replicas there. To end the drain, run a [Cluster.Rebalance] with
+// the process's address in Addrs, or a [Cluster.Move] to the process.
 func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
 	s, err := c.surveyOf(ctx, id)
 	if err != nil {
@@ -196,8 +196,8 @@ func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Retired), nil
 }
 
-// drain plans to move all replicas off a process. If it finds none, but the processes' reports may be incomplete, the
-// plan gets a single step that verifies that the process is empty.
+// drain plans to move all replicas off a process. If it finds no replicas but can't rule them out, for instance because
+// some processes did not answer, it plans a single step that checks again.
 func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
 	p := s.processes.Drain(id, state)
 	if len(p.Steps)+len(p.Skipped) == 0 && s.processes.CheckAbsence(id, len(s.unreachable)) != nil {
@@ -215,7 +215,7 @@ func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error)
 	return s.export(s.processes.DrainLeaders(id)), nil
 }
 
-// surveyOf surveys the cluster for a plan about the process id, and checks that this process is known.
+// surveyOf fetches the state of all processes. It fails if id is neither one of them nor a member of any group.
 func (c Cluster) surveyOf(ctx context.Context, id raft.PeerID) (*survey, error) {
 	s, err := c.survey(ctx)
 	if err != nil {
@@ -258,12 +258,13 @@ func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID)
 }
 
 // DeleteGroup plans to delete a group permanently, with the data of all its replicas. The group needs no leader, but
-// the unreachable voters must not form a majority. Unlike node.Node.DeleteGroup, it does not wait for the group's
-// pending events to be delivered, so they are lost.
+// its unreachable voters must not form a majority. Events that the group's state machine has not delivered yet are
+// lost; node.Node.DeleteGroup waits for them instead.
 //
-// All processes record the deletion. A replica that misses it deletes itself when it next reaches one of the group's
-// voters, or else is deleted by the next drain or rebalance. The name may be used again. If the group is already
-// deleted, the plan contains only the remaining cleanup.
+// All processes record the deletion. A replica that was unreachable deletes itself when it next contacts one of the
+// group's voters. Otherwise the next drain or rebalance deletes it.
+//
+// The group's name may be reused. If the group is already deleted, the plan contains only the remaining cleanup.
 func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) {
 	if err := g.Validate(); err != nil {
 		return Plan{}, fmt.Errorf("placement: %w", err)
@@ -283,7 +284,8 @@ func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) 
 	return s.export(p), nil
 }
 
-// checkKnown rejects an unknown id, so that a misspelled id does not look like a process that is already drained.
+// checkKnown returns an error if no process or group member has this ID. Without the check, draining a misspelled ID
+// would find no replicas, and report success.
 func (s *survey) checkKnown(id raft.PeerID) error {
 	if s.processes.Knows(id) {
 		return nil

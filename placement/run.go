@@ -25,13 +25,14 @@ type Progress struct {
 // probably not specific to one group, and each further step would wait for its timeout.
 const maxFailures = 16
 
-// Run carries a plan out. It checks each step against the present state of its group, so an old
-// plan does no harm. If a step fails, the other groups go on; the error says how many steps are
-// done and how many remain, and names the first failures. It is also an error if the plan has
-// skipped groups: nil means that the goal was reached.
+// Run executes a plan. It checks each step against the current state of its group, so an outdated plan does no harm.
 //
-// progress may be nil. Calls of it are never concurrent. If a target was replaced (see [Step].AnyTo), they report the
-// new target.
+// If a step fails, Run continues with the other groups. Its error says how many steps are done and how many remain, and
+// names the first failures. Run also returns an error if plan.Skipped is not empty, so nil means that the goal was
+// reached.
+//
+// The callback progress may be nil, and is never called concurrently. If Run picks another destination for a replica
+// (see [Step].AnyTo), the callback gets the step with the new destination.
 func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) error {
 	if c.Parallel < 0 {
 		return fmt.Errorf("placement: Cluster.Parallel is %d, need 0 or more", c.Parallel)
@@ -106,7 +107,7 @@ func (s *survey) jobs(steps []Step) (jobs []*job) {
 	return jobs
 }
 
-// tally counts the results of a run.
+// tally counts the steps that have succeeded and failed during one call of [Cluster.Run].
 type tally struct {
 	mu                      sync.Mutex
 	progress                func(Progress)
@@ -120,8 +121,8 @@ func (t *tally) note(p Progress) {
 	defer t.mu.Unlock()
 	switch {
 	case p.Err != nil:
-		// Run gives up after maxFailures consecutive failures. Don't count a failure if the destination has rejected
-		// the replica immediately: that costs no time, and must not stop the moves to other processes.
+		// Count consecutive failures, so that Run can give up after maxFailures. An immediate rejection by a replica's
+		// destination does not count: it wastes no time, and moves to other processes may still succeed.
 		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}

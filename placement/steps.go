@@ -54,12 +54,13 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	return false, fmt.Errorf("unknown kind of step %q", s.Kind)
 }
 
-// move performs the next action of moving a replica between two processes. The actions are: add the target as a
-// learner, let it catch up, swap it for the source in one joint change, and delete the source's data.
+// move performs the next action of moving a replica between two processes. The actions are: add the new replica as a
+// learner, let it catch up, swap it for the old one in one joint change, and delete the old one's data.
 //
-// Two rules make concurrent and delayed requests safe. First, each membership change names the configuration index that
-// it is based on, and fails if the configuration has changed. Second, a replica is promoted only after it has stored
-// that configuration. From then on, it rejects any request to delete its data that is based on an older configuration.
+// Concurrent and delayed requests are safe, because each names the configuration index that it is based on. A
+// membership change fails if that index is outdated. A replica refuses to delete its data if it has stored a newer
+// configuration. The learner is promoted only after it has stored the current one, so a delayed request can't delete a
+// voter.
 func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if !g.Has(from) && g.Has(to) {
 		return true, j.delete(ctx, g, from)
@@ -97,8 +98,8 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
 }
 
-// remove removes a voter that is down. Its data is deleted only after the others have committed the removal, so that a
-// majority of them has every entry that the voter had acknowledged.
+// remove removes a voter that is down from its group. The voter's data is deleted only after the removal is committed.
+// By then, a majority of the remaining voters has every entry that the removed voter had acknowledged.
 func (j *job) remove(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if !g.Has(id) {
 		return true, j.delete(ctx, g, id)
@@ -118,8 +119,8 @@ func outOfDate(ofTarget bool, objection error) error {
 	return err
 }
 
-// prepare takes the next action to add the target as a learner and let it catch up. It reports whether the learner is
-// ready to be promoted.
+// prepare adds a learner on the destination process, or checks how far that learner has caught up. It is called
+// repeatedly, and returns true once the learner can be promoted.
 func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if err := g.CheckHealth(from); err != nil {
 		return false, err
@@ -157,8 +158,9 @@ func basis(g *balance.Group, id raft.PeerID) url.Values {
 		"term": {fmt.Sprint(g.Term)}, "index": {fmt.Sprint(g.Index)}}
 }
 
-// start makes sure that a member's replica is running, and reports whether the replica has caught up to the current
-// configuration. Copying may take any time, as long as entries are applied or bytes arrive.
+// start starts a member's replica if it is not running, and reports whether it has caught up to the current
+// configuration entry. Catching up has no time limit, as long as the replica keeps applying entries or receiving
+// snapshot data.
 func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if _, member := g.Member(id); !member {
 		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
@@ -201,8 +203,8 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 		j.progressed = time.Now()
 		return true
 	}
-	// A Host copies only a few snapshots at a time, and queues the rest. While this replica's snapshot is incomplete,
-	// any snapshot data that the Host receives counts as progress.
+	// A process downloads only a few snapshots at a time, so this replica may be waiting in a queue. Don't let it time
+	// out while its process is receiving data for any snapshot.
 	if at := j.targets.lastCopy(id); c.Bytes < c.Total && at.After(j.progressed) {
 		j.progressed = at
 	}
@@ -223,16 +225,19 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
-// purge deletes a deleted group's leftover replica from a process. A process normally does that itself when it learns
-// of the deletion. But it can't if it runs an earlier release, or if the replica does not know its group's unique ID
-// (life) yet. So purge sends an ordinary request to delete a former member's data, with the highest possible term and
-// index.
+// purge removes a leftover replica of a deleted group from a process.
+//
+// A process normally does that itself when it learns of the deletion. It can't if it runs an old release, or if the
+// replica has not learned its group's unique ID yet. So purge sends the request that deletes a former member's data.
+// The request has the highest possible term and index, so that it is never rejected as outdated.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")
 	}
 	if j.processes[id] == nil {
-		return nil // the process is down, and deletes the replica when it returns
+		// The process is down. It will delete the replica itself when it comes back and learns that the group is
+		// deleted.
+		return nil
 	}
 	j.phase("deleting the data on " + string(id))
 	end := &balance.Group{Life: life, Term: math.MaxInt64, Index: math.MaxInt64}

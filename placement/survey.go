@@ -36,7 +36,8 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board // the merged deletion and drain records of all processes
+	// notices lists the deleted groups and the drained processes, merged from the reports of all processes.
+	notices notice.Board
 	// repair is set if package cluster is running the plan as an automatic repair. Otherwise it is nil.
 	repair *bridge.Repair
 }
@@ -133,7 +134,7 @@ func forEach(n, limit int, f func(int)) {
 
 var errNoHost = errors.New("the answer is not from admin.HostHandler")
 
-// temporary marks an error after which a job inspects the group again, and retries.
+// temporary marks an error as retryable.
 type temporary struct{ error }
 
 // Unwrap returns the cause.

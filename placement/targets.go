@@ -72,8 +72,8 @@ func (t *targets) giveUp(s Step) {
 	t.replicas[s.To]--
 }
 
-// run executes the group's next plan step. If the step has AnyTo set and its destination fails, run retries with other
-// processes. It leaves the last one tried in the step's field To.
+// run executes the group's next step of the plan. If the destination process fails, and the step allows other
+// destinations (AnyTo), run tries those in turn. It updates the step's To field each time.
 func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	var tried []raft.PeerID
@@ -142,7 +142,8 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	}
 	t.replicas[s.To]--
 	t.replicas[to]++
-	// Later steps may make the new replica the leader, or move it again, so they need the new target too.
+	// Replace the old destination in this step, and in later steps that make the new replica the leader or move it
+	// again.
 	for i := range j.steps {
 		if later := &j.steps[i]; i == 0 || later.Kind == balance.StepTransfer && later.To == s.To {
 			later.To = to
