@@ -19,7 +19,7 @@ const (
 	Newest = Revision4
 )
 
-// MaxBytes bounds what an Envelope adds to a message with entries.
+// MaxBytes is an upper bound on the encoded size of the Envelope in a message that carries log entries.
 const MaxBytes = 64
 
 // Envelope is the part of a message that does not depend on its kind. A member of Revision0 sends
@@ -27,19 +27,21 @@ const MaxBytes = 64
 type Envelope struct {
 	// Understands is the newest protocol revision that the sender can read.
 	Understands Revision
-	// Revision is the revision in which the message is written: the newest that both sides are known to read. A
-	// transport may lower it if it knows that the receiver is older. In Revision0, messages with binary bodies lose
-	// the fields below on the wire.
+	// Revision is the protocol revision in which the message is encoded: the newest that both sides are known to
+	// support. A transport may lower it if it knows that the receiver is older. The binary encoding of Revision0 omits
+	// all following fields of the Envelope.
 	Revision Revision
 
-	// Life is the life ID of the sender's group, which distinguishes groups that were bootstrapped under the same
-	// name. It is 0 if the sender has none yet.
+	// Life is a random ID of the sender's group, which distinguishes groups that were bootstrapped under the same name.
+	// It is 0 if the sender has none yet.
 	Life uint64
-	// Incarnation identifies the sender's data directory. It is 0 if the receiver does not need it.
+	// Incarnation is the random ID of the sender's data directory. It lets peers detect that the sender may have
+	// forgotten its votes and entries. It is 0 if the receiver does not need it.
 	Incarnation uint64
 	// Member is true if the receiver is in the sender's configuration.
 	Member bool
-	// Tentative is true if the sender does not know yet whether the group's random ID, in the field Life, is committed.
+	// Tentative is true if the sender does not know yet whether the value in Envelope.Life is committed. That value is
+	// a random ID that the group's first leader chooses.
 	Tentative bool
 	// Recovered is the term of the group's last forced recovery, or 0 if the sender knows of none.
 	Recovered uint64
