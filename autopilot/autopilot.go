@@ -28,8 +28,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// changeTimeouts is how many election timeouts a membership change may take. Only learners that are up to date are
-// promoted, so a change that takes longer was planned on outdated information.
+// changeTimeouts is the time limit for a membership change, in election timeouts. The limit can be short, because the
+// autopilot promotes only learners that it has just seen to be up to date.
 const changeTimeouts = 5
 
 // unfitTimeouts is how many election timeouts an unhealthy voter keeps its vote. The time is long enough for a process
@@ -57,17 +57,18 @@ type Pilot struct {
 	running sync.WaitGroup
 }
 
-// drainsHandle is a hook for package cluster. Through it, the autopilot replaces voters whose processes are being
-// drained. It also transfers leadership if a process needs the leader but can't reach it.
+// drainsHandle lets package cluster ask the autopilot for two things: to replace the voters on processes that are being
+// drained, and to transfer leadership when a process can't reach the leader.
 type drainsHandle = bridge.Drains
 
-// Start runs a member with an autopilot.
+// Start runs a member with an autopilot. Like [node.Start], whose errors it also returns, it does not wait for a
+// leader.
 //
-// With seeds, a machine's first start waits until it has found the group, or the initial voters are chosen. If ctx ends
-// before that, the error says what was missing. Later starts wait for nobody, and ctx has no effect once Start has
-// returned. Like [node.Start], whose errors it also returns, it does not wait for a leader.
+// If Seeds or SeedName is set, a machine's first Start blocks until the machine has found the existing group, or until
+// the initial voters of a new group are chosen. If ctx ends first, the error says what Start was waiting for. After a
+// restart, Start does not wait for other machines. ctx has no effect once Start has returned.
 //
-// The autopilot logs what it does, and why, to member.Logger, or else to [slog.Default].
+// The autopilot logs its actions and their reasons to member.Logger, or else to [slog.Default].
 func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
 	p, err := newPilot(ctx, member, o)
 	if err != nil {
@@ -80,9 +81,11 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 	return p, nil
 }
 
-// Launch is [Start] in the background: it returns once it has checked the options, and [Pilot.Wait] returns the result.
-// So a service can answer probes, show what it waits for, and accept a request to bootstrap before there is a group;
-// see admin.PilotHandler.
+// Launch is like [Start], but returns as soon as it has checked the options. The member starts in the background, and
+// [Pilot.Wait] returns the result.
+//
+// Use Launch to serve requests before the group exists, such as health probes, status queries, or an operator's request
+// to bootstrap; see admin.PilotHandler.
 func Launch(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
 	p, err := newPilot(ctx, member, o)
 	if err != nil {
@@ -167,19 +170,19 @@ func (p *Pilot) Node() *node.Node {
 	return p.node
 }
 
-// Member identifies the member, even before it runs. It also reports whether the machine is still seeking a group: it
-// has no data, and neither knows of a group nor has helped to bootstrap one.
+// Member returns the member's cluster, group and ID, even before the member runs. seeking is true while a machine
+// without data has not yet found a group to join, or agreed to bootstrap a new one.
 func (p *Pilot) Member() (m transport.Member, seeking bool) {
 	m = transport.Member{Cluster: p.member.Cluster, Group: p.member.Group, ID: p.member.ID}
 	return m, p.joiner != nil && p.joiner.seeking.Load()
 }
 
-// Bootstrap makes the seeds bootstrap the group although their members have [node.BootstrapNever]. Call it once, on any
-// one machine, after [Launch]. It returns when that machine's member runs. If the group exists and the machine hears of
-// it, nothing is bootstrapped, and that is no error.
+// Bootstrap tells the seed machines to create the group, when [node.BootstrapNever] keeps them from doing so
+// automatically. Call it once, on any one machine, after [Launch]. It returns when that machine's member runs. If the
+// machine discovers that the group already exists, Bootstrap succeeds without creating anything.
 //
-// The request lasts until ctx ends. The error then says what was missing. If the seeds had already agreed, the group
-// may still be created; repeating the call does no harm.
+// If ctx ends first, the request is withdrawn, and the error says what Bootstrap was waiting for. The group may still
+// be created if the seeds had already agreed. It is safe to repeat the call.
 func (p *Pilot) Bootstrap(ctx context.Context) error {
 	if _, seeking := p.Member(); seeking && p.joiner.o.Expect == 0 {
 		return fmt.Errorf("autopilot: %w: Expect is 0, so this machine only joins", errors.ErrUnsupported)
@@ -212,7 +215,7 @@ func (p *Pilot) Doing() string {
 	}
 	doing := p.doing.Load()
 	if doing.configuration != 0 && doing.configuration != p.node.Status().Configuration.Index {
-		// The membership has changed since the autopilot's last decision, so don't report that outdated decision.
+		// Leave the autopilot's last decision out of the status text, because the membership has changed since.
 		return outside
 	}
 	return cmp.Or(doing.text+doing.failure, outside)
@@ -221,8 +224,7 @@ func (p *Pilot) Doing() string {
 // activity is what the leader's autopilot has decided in its last round.
 type activity struct {
 	text string
-	// failure explains why the membership change has failed. It is appended to the field text, so it starts with a
-	// separator.
+	// failure is a suffix for the status text that says why the membership change has failed. It is empty otherwise.
 	failure string
 	// configuration is the log index of the configuration on which the autopilot based this decision. It is 0 while the
 	// autopilot is executing a membership change.
@@ -254,8 +256,8 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	}
 	p.joiner.leave()
 	for {
-		// Wait one interval before checking whether this member has left the group. It may have asked to join just
-		// before, and the leader may still be about to add it.
+		// Wait before the first check, too. A member that has only just asked to join is not in the group yet, so it
+		// would seem to have left although the leader is about to add it.
 		select {
 		case <-time.After(p.watch.Interval):
 		case <-n.Done():
@@ -328,14 +330,15 @@ func (p *Pilot) steer(ctx context.Context) {
 	}
 }
 
-// change executes a step that was planned for the configuration at index.
+// change makes the planned membership change. It fails if the group's configuration no longer has the given log index.
 func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) error {
 	if p.joiner != nil {
 		if err := p.joiner.noteDead(step.Remove, index); err != nil {
 			return err
 		}
 	}
-	// Adding a voter needs no timeout here: ChangePeers gives up by itself when the new voter makes no progress.
+	// Set a timeout unless the change adds a voter. In that case, ChangePeers gives up by itself when the new voter
+	// stops making progress.
 	if len(step.AddVoter) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeouts*p.timeout)

@@ -23,21 +23,24 @@ import (
 )
 
 const (
-	// callPauses is the timeout for the calls of one discovery round, as a multiple of the pause between rounds. It
-	// must be short: a seed without data may bootstrap a second group unless the existing leader contacts it in time.
+	// callPauses is the timeout for discovery requests, as a multiple of the interval between discovery rounds. It must
+	// be short, because a hanging request delays the next round. If the leader is slow to contact a seed machine that
+	// has no data, that machine may bootstrap a second group.
 	callPauses = 2 * discovery.RoundsPerTimeout
 
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
 	warnPauses  = 15 * discovery.RoundsPerTimeout
 	warnBackoff = 4 // the factor by which the interval between warnings grows
-	maxReasons  = 4 // the number of reasons that Pilot.Doing lists
+	// maxReasons limits how many errors Pilot.Doing lists to explain why this machine can't join.
+	maxReasons = 4
 
-	// handoverPauses is the minimum time between two leadership transfers that one member requests, in units of
-	// joiner.pause.
+	// handoverPauses rate-limits a member's requests to transfer leadership. It is the minimum time between two
+	// requests, as a multiple of the interval between discovery rounds.
 	handoverPauses = 10 * discovery.RoundsPerTimeout
 )
 
-// joiner runs a [discovery.Agent] on a real transport and disk.
+// joiner finds this machine's group, and joins or bootstraps it. A [discovery.Agent] makes the decisions, and the
+// joiner does the network and disk I/O.
 type joiner struct {
 	o      Options
 	member node.Options
@@ -49,14 +52,15 @@ type joiner struct {
 	orders  atomic.Int32           // the number of waiting calls of Pilot.Bootstrap
 	outside atomic.Pointer[string] // why this machine is not in its group, or nil if it is
 
-	// These fields serve to transfer leadership when a joining machine can't reach the leader. Only package cluster
-	// uses this feature, for the Raft group that stores its catalog of groups.
+	// The next three fields are used to transfer leadership when a joining machine can't reach the leader. Only package
+	// cluster enables this feature.
 	drains     *drainsHandle
 	missed     atomic.Pointer[raft.Peer] // the leader that another machine has reported as unreachable
 	handedOver time.Time
 
-	outSince  time.Time     // since when this machine has known no leader
-	warnAfter time.Duration // the time after outSince at which the next warning is due
+	outSince time.Time // since when this machine has known no leader
+	// warnAfter is how long this machine must have been without a leader before it logs the next warning.
+	warnAfter time.Duration
 
 	mu    sync.Mutex
 	agent *discovery.Agent
@@ -77,7 +81,9 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	}
 	var n *node.Node
 	if m.Peers, err = j.settle(ctx); err == nil {
-		m.Bootstrap = node.BootstrapIfEmpty // has no effect if Peers is empty
+		// Discovery returns peers only if this machine is to bootstrap the group. Without peers, this setting has no
+		// effect.
+		m.Bootstrap = node.BootstrapIfEmpty
 		j.mu.Lock()
 		m.Origin = cmp.Or(m.Origin, j.agent.Origin())
 		j.mu.Unlock()
@@ -90,8 +96,8 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	return n, err
 }
 
-// resume starts a member whose group exists. The member starts before the discovery agent, because node.Start checks
-// that the data directory belongs to this member.
+// resume restarts a member of an existing group. It calls node.Start before it starts peer discovery, so that discovery
+// never runs on another member's data directory, which node.Start rejects.
 func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
 	m := j.member
 	m.Origin = cmp.Or(m.Origin, r.Origin)
@@ -106,7 +112,7 @@ func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, er
 	return n, nil
 }
 
-// listen creates the discovery agent, and registers it with the transport to answer requests.
+// listen sets up peer discovery from the stored state r, and starts to answer other machines' discovery requests.
 func (j *joiner) listen(r discovery.Record) (err error) {
 	m := &j.member
 	self := raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}
@@ -131,8 +137,8 @@ func (j *joiner) listen(r discovery.Record) (err error) {
 	return nil
 }
 
-// group returns the group ID under which the discovery agent registers with the transport. It differs from the real
-// group's ID, because the Raft member registers with the same transport.
+// group returns the pseudo group ID to which discovery requests are addressed. The real group's ID can't be used,
+// because the Raft member registers that ID with the same transport.
 func (j *joiner) group() raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("join-%.8x", sha256.Sum256([]byte(j.member.Group))))
 }
@@ -195,9 +201,8 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	j.handOver(ctx)
 }
 
-// handOver requests a leadership transfer if a joining machine has reported that it can't reach the leader. If this
-// member is a voter, it proposes itself as the new leader: the report proves that the joining machine can reach this
-// member.
+// handOver requests a leadership transfer if a joining machine has told this member that it can't reach the leader. The
+// machine evidently can reach this member, so this member proposes itself as the new leader if it is a voter.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
 	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
@@ -226,7 +231,7 @@ func (j *joiner) whyOutside() string {
 	return ""
 }
 
-// waiting returns what the agent waits for, or nil.
+// waiting returns an error that says what peer discovery is waiting for, or nil if it is not waiting.
 func (j *joiner) waiting() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -236,7 +241,8 @@ func (j *joiner) waiting() error {
 	return nil
 }
 
-// noteOutside records why this machine is not in its group, and logs that at growing intervals.
+// noteOutside stores the reason why this machine can't join or reach its group, for Pilot.Doing to report. It also logs
+// a warning, with exponential backoff.
 func (j *joiner) noteOutside(why error) {
 	reasons := strings.Split(why.Error(), "\n")
 	if len(reasons) > maxReasons {
@@ -252,13 +258,15 @@ func (j *joiner) noteOutside(why error) {
 	}
 }
 
-// observe passes the member's status to the discovery agent, and reports whether the agent is idle.
+// observe passes the member's current Raft status to the discovery protocol. idle is true if the member follows a
+// leader, and so need not contact the seed machines.
 func (j *joiner) observe() (idle bool, err error) {
 	n := j.node.Load()
 	if n == nil {
 		return false, nil
 	}
-	j.mu.Lock() // lock before reading the status, so that the agent sees statuses in order
+	// Lock before reading the status, so that concurrent calls can't replace a newer status with an older one.
+	j.mu.Lock()
 	defer j.mu.Unlock()
 	s := n.Status()
 	m := discovery.Member{
@@ -274,8 +282,8 @@ func (j *joiner) observe() (idle bool, err error) {
 	return j.agent.Idle() && !m.NeedsLeader, err
 }
 
-// round runs one discovery round: it calls other machines in parallel, and passes their replies to the discovery agent.
-// The result err joins all errors of the round.
+// round sends discovery requests to other machines in parallel, and processes their replies. hurry is true if the next
+// round should start without a pause.
 func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
 	var seeds []string
 	if !idle {
@@ -326,7 +334,7 @@ func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (disco
 	return discovery.Decode[discovery.Card](reply)
 }
 
-// Receive implements [transport.Handler]. Agents send no messages.
+// Receive implements [transport.Handler]. It does nothing, because discovery uses no Raft messages.
 func (j *joiner) Receive([]raft.Message) {}
 
 // Serve implements [transport.Server].
@@ -344,8 +352,8 @@ func (j *joiner) Serve(_ context.Context, r *transport.Request) ([]byte, func(),
 	return discovery.Encode(c), nil, nil
 }
 
-// answer passes another machine's discovery message to the agent, if the sender is a member or Options.Admit accepts
-// it.
+// answer returns the reply to another machine's discovery request. Unless the sender is a member at its configured
+// address, Options.Admit must accept it first.
 func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 	var s node.Status
 	if n := j.node.Load(); n != nil {
@@ -359,7 +367,9 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 		}
 	}
 	if bridge.Met(j.drains, c.ID); leads {
-		_, _ = j.observe() // if this fails, the next discovery round reports the error
+		// Refresh the Raft status on which the reply is based. If that fails, the next discovery round reports the
+		// error.
+		_, _ = j.observe()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -382,8 +392,8 @@ func (j *joiner) admit(a Applicant) (err error) {
 	return j.o.Admit(a)
 }
 
-// locate returns the members that have moved: they answer at an address other than the one in the configuration. To
-// find them, it lets the node try the addresses that discovery has learned from their calls.
+// locate returns the members that answer at an address other than their configured one. It tries the addresses that
+// members have announced in discovery messages.
 func (j *joiner) locate() []raft.Peer {
 	j.mu.Lock()
 	defer j.mu.Unlock()

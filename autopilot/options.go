@@ -20,16 +20,17 @@ import (
 const (
 	// ZoneLabel names the member's failure domain. Votes are spread over zones as evenly as possible.
 	ZoneLabel = policy.ZoneLabel
-	// RankLabel is an integer, by default 0. Where zones and priorities leave a choice, the members
-	// with the lowest ranks vote. Give high ranks to the machines that are taken away first.
+	// RankLabel is the key of a label with an integer value, by default 0. If zones and priorities don't decide, the
+	// members with the lowest values become voters. Give high values to the machines that you remove first when scaling
+	// down.
 	RankLabel = policy.RankLabel
 	// LearnerLabel, with the value "true", keeps a learner from being promoted.
 	LearnerLabel = policy.LearnerLabel
 )
 
-// Options say how members find their group, and what it should look like. Give the same to all.
-// Without Seeds and SeedName, the member starts from node.Options.Peers, and nobody joins by
-// itself.
+// Options configure how members find their group, and how the autopilot manages its membership. Use the same options on
+// every machine. If neither Seeds nor SeedName is set, the initial members come from node.Options.Peers, and new
+// machines don't join automatically.
 type Options struct {
 	// Seeds are the transport addresses of some or all machines; each must belong to a single machine. A majority of
 	// them must agree to bootstrap the group. To join the group later, one seed is enough.
@@ -42,13 +43,13 @@ type Options struct {
 	// Expect is the number of machines that bootstrap the group as its initial voters. If it is 0, this machine only
 	// joins an existing group.
 	//
-	// In production, also set [node.BootstrapNever], so that the group is bootstrapped only when [Pilot.Bootstrap] is
-	// called. Otherwise seeds that have lost their disks bootstrap a second group if they can't reach any machine that
-	// knows the first.
+	// In production, also set [node.BootstrapNever], and call [Pilot.Bootstrap] once to create the group. Automatic
+	// bootstrapping has a risk: if seed machines lose their disks and can't reach the existing group, they create a
+	// second one.
 	Expect int
-	// Admit decides who may bootstrap or join the group, or change its own address; an error rejects the applicant. It
-	// is required with seeds. It is called often and concurrently, on any machine, for callers that the machine does
-	// not know as members.
+	// Admit decides whether a machine may bootstrap the group, join it, or change its address. Return an error to
+	// reject the machine. Admit is required if Seeds or SeedName is set. Every machine calls it, often and
+	// concurrently, for requests from senders that it does not know as members.
 	Admit func(Applicant) error
 
 	// Voters is how many voters the group should have, an odd number up to 15. The other members are
@@ -68,8 +69,10 @@ type Applicant struct {
 	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
 	Addr string      // the address that the machine claims to have
 	// Removed is true if the applicant is a former member: it claims to have a log, but is not in the configuration.
-	// The field is set only when Admit is called on the leader, whose decision is final. Admitting the applicant lets
-	// it rejoin if the autopilot removed it, but not if an operator did.
+	// Only the leader, which has the final say on admission, sets this field.
+	//
+	// If Admit accepts it, a member that the autopilot has removed can rejoin. A member that an operator has removed
+	// can't.
 	Removed bool
 }
 
@@ -89,7 +92,8 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
 	if member.Bootstrap == node.BootstrapNever && (!o.joins() || o.Expect < 0 || o.Expect > o.Voters) {
-		// With BootstrapNever, an invalid Expect is not an error. Treat it as 0, so that this machine never bootstraps.
+		// Automatic bootstrapping is off, so tolerate an invalid Expect. With 0, this machine only joins an existing
+		// group.
 		o.Expect = 0
 	}
 	return o
@@ -142,8 +146,8 @@ func (o *Options) validate(member *node.Options) error {
 	return errors.Join(errs...)
 }
 
-// checkSeedName returns an error if SeedName can never resolve to an address that the function check accepts. If the
-// application has its own LookupHost, the host name may have any syntax.
+// checkSeedName validates the host:port in o.SeedName without resolving it. The callback check validates the port. The
+// host's syntax is checked only if there is no custom LookupHost.
 func (o *Options) checkSeedName(check func(addr string) error) error {
 	host, port, err := net.SplitHostPort(o.SeedName)
 	if err != nil || host == "" {
