@@ -29,19 +29,22 @@ import (
 
 // Options adapt [Write].
 type Options struct {
-	// Lines begins a new line for each entry of a Map, and for each element near the top of the value.
+	// Lines adds line breaks to the output: before each entry of a typed.Map, and before each element in the two
+	// outermost levels of nesting.
 	Lines bool
 	// Replace, if not nil, gets a pointer to each struct. If it returns a pointer, that is written instead.
 	Replace func(pointer any) any
 }
 
-// List is written as an array, without being held in memory. It yields pointers.
+// List is an iterator over pointers to values. [Write] streams the values as a JSON array, without holding them all in
+// memory.
 type List func(yield func(pointer any) bool)
 
 const (
 	// maxDepth is the deepest nesting that package encoding/json reads.
 	maxDepth = 10_000
-	// lineDepth is the deepest level whose elements begin a line: that of the collections in the state's fields.
+	// lineDepth is the deepest nesting level at which each element starts a new line. Level 1 has the state's fields,
+	// and level 2 the elements of those fields.
 	lineDepth = 2
 	// shownAbove stands for a value that is reached for the second time.
 	shownAbove = `"(shown above)"`
@@ -72,13 +75,13 @@ type printer struct {
 
 	// seen holds the references on the path to the current value, to detect cycles.
 	seen map[reference]bool
-	// private is true while the printer is inside an unexported field. References are then never removed from seen, so
-	// each is written once. Otherwise the nodes of an index, which many paths may reach, could be written exponentially
-	// often.
+	// private is true while the printer is inside an unexported field. There, each pointer, map or slice is printed
+	// only the first time that it is reached. Such fields often hold indexes with many paths to the same node, which
+	// could make the output grow exponentially.
 	private bool
 }
 
-// reference is a pointer, a map or a slice.
+// reference identifies a pointer, a map or a slice, so that the printer can detect cycles.
 type reference struct {
 	address unsafe.Pointer
 	typ     reflect.Type
@@ -134,7 +137,8 @@ func addressable(v reflect.Value) reflect.Value {
 func (p *printer) special(v reflect.Value) bool {
 	t := v.Type()
 	if t.PkgPath() == "" && t.Kind() != reflect.Struct {
-		return false // it has no methods
+		// A predeclared or unnamed type has no marshaling methods of its own, unless it is a struct that inherits them.
+		return false
 	}
 	if t.Kind() == reflect.Struct && p.Replace != nil {
 		if other := p.Replace(v.Addr().Interface()); other != nil {
@@ -167,8 +171,9 @@ func (p *printer) special(v reflect.Value) bool {
 
 var timeType = reflect.TypeFor[time.Time]()
 
-// marshals reports whether values of t are written by their own MarshalJSON or MarshalText method. It returns false for
-// a struct that is stored field by field, because such a method may hide fields, or hold a whole Map in memory.
+// marshals reports whether to print values of t with their MarshalJSON or MarshalText method. It ignores these methods
+// on a struct that snapshots store field by field. They might hide stored fields, or build the JSON of a huge typed.Map
+// in memory.
 func marshals(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	if !pointer.Implements(reflect.TypeFor[json.Marshaler]()) &&
@@ -226,7 +231,9 @@ func (p *printer) follow(v reflect.Value) {
 		r.length = v.Len()
 		isEmpty = r.length == 0
 	}
-	if p.seen[r] && !isEmpty { // empty values share their address
+	// Print a placeholder for a reference that was already visited. Empty values are exempt, because unrelated ones can
+	// have the same address.
+	if p.seen[r] && !isEmpty {
 		p.write(shownAbove)
 		return
 	}

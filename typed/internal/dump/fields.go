@@ -40,7 +40,8 @@ func appendFields(all []field, t reflect.Type, outer []int) []field {
 		options := strings.Split(f.Tag.Get("json"), ",")
 		name, index := options[0], append(slices.Clone(outer), f.Index...)
 		if options = options[1:]; f.Tag.Get("json") == "-" {
-			name, options = f.Name, []string{"omitzero"} // `json:"-"` hides the field, but it is still stored
+			// Print a field with the tag `json:"-"` unless it is zero, because it is still part of the stored state.
+			name, options = f.Name, []string{"omitzero"}
 		}
 		if f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !pack.IsTable(f.Type) && !marshals(f.Type) {
 			all = appendFields(all, f.Type, index)
@@ -85,7 +86,8 @@ func (p *printer) structure(v reflect.Value) {
 	p.private = private
 }
 
-// isZero does not trust the method IsZero of a user's type, which might hide a value.
+// isZero reports whether v is zero. It calls an IsZero method only on time.Time, because a user's method might call a
+// value zero that still holds data.
 func isZero(v reflect.Value) bool {
 	return v.IsZero() || v.Type() == timeType && v.Interface().(interface{ IsZero() bool }).IsZero()
 }
