@@ -16,9 +16,11 @@ type Type struct {
 	key, elem *Type
 	// fields holds the stored fields of a struct, sorted by name.
 	fields []field
-	// own describes the behavior of the marshaling methods, for formBinary.
+	// own describes how the type's MarshalBinary and UnmarshalBinary behave. It is set only for a type that marshals
+	// itself.
 	own ownType
-	// lost lists the fields of a formBinary struct that its inherited marshaling methods can't reach.
+	// lost is set for a struct that inherits its marshaling methods from an embedded field. It lists the other fields,
+	// which those methods don't save.
 	lost []field
 	// inert is true if values contain nothing that [Type.Inspect] checks, so that it can skip them.
 	inert bool
@@ -75,7 +77,7 @@ type field struct {
 	unshared bool
 }
 
-// Rules say what a type is used for.
+// Rules are the options of [Compile]. They decide which types it accepts.
 type Rules struct {
 	// Lasting is set for long-lived values, such as a state machine's state. They are modified between encodings, so it
 	// matters whether their parts share memory.
@@ -83,7 +85,7 @@ type Rules struct {
 	// Foreign is set if another codec encodes the values. That codec is trusted to handle its own struct tags and the
 	// types that have marshaling methods. The resulting Type can't encode or decode.
 	Foreign bool
-	// Tables allows a [Table] as the value, and as a field of its structs.
+	// Tables allows the compiled type to be a typed.Map, or to have typed.Map fields, also in nested structs.
 	Tables bool
 }
 
@@ -107,12 +109,14 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 
 type compiler struct {
 	Rules
-	// types caches all struct types, and the other named types while they are being compiled, which ends recursion.
+	// types caches compiled types, so that compiling a recursive type terminates. Structs stay in the cache. Other
+	// named types are removed once they are compiled.
 	types map[reflect.Type]*Type
 	uses  []use
 	// callsUserCode is set once a type that marshals itself has been found.
 	callsUserCode bool
-	// shallow skips the analysis of types that marshal themselves, and of the values of tables.
+	// shallow makes the compiler accept types with marshaling methods, and the value types of typed.Maps, without
+	// looking inside them.
 	shallow bool
 
 	// wrapsTimes is set once a wrapper around time.Time has been found.
@@ -130,7 +134,8 @@ type place struct {
 
 func placeOf(t reflect.Type) place { return place{path: cmp.Or(t.Name(), t.String())} }
 
-// use records a place at which a struct type occurs, for checkSharing.
+// use records one occurrence of a struct type within the type being compiled. checkSharing compares the occurrences to
+// find pointers that may alias.
 type use struct {
 	place
 	typ reflect.Type
@@ -190,8 +195,8 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		c.types[t] = p
 	} else if t.Name() != "" {
 		c.types[t] = p
-		// Remove t from the cache afterwards. Each occurrence of t is then compiled again, so c.uses records every
-		// place at which t's structs occur.
+		// Cache t only while it is being compiled, to stop recursion. Later occurrences of t must be compiled again,
+		// because checkSharing needs to see every occurrence of the structs inside t.
 		defer delete(c.types, t)
 	}
 	switch t.Kind() {
@@ -234,7 +239,8 @@ type Tag struct {
 	Name string
 	// Unshared declares that the field shares no memory that a command modifies.
 	Unshared bool
-	// Small allows an atomic application to copy the field before each command.
+	// Small is true if the tag has the option "small". That option lets typed.Atomic deep-copy the field before each
+	// command, for rollback.
 	Small bool
 	// Unknown is the first option other than "unshared" and "small", if the tag has any.
 	Unknown string

@@ -12,11 +12,11 @@ import (
 	"sort"
 )
 
-// Draft is a partly encoded copy of a value. It is made as quickly as possible, and is independent of the original,
-// which may then change. Its methods finish the encoding, and must not be called concurrently. The following work is
-// deferred to them:
+// Draft is a partly encoded copy of a value. It splits encoding into two phases, so that a snapshot blocks commands
+// only briefly. Creating the Draft is quick, and the original may change afterwards. The Draft's methods, which must
+// not be called concurrently, do the slow work:
 //
-//   - Encoding a [Table] or a large [Pinner], of which the draft has only a snapshot.
+//   - Encoding a typed.Map ([Table]) or a large typed.Log ([Pinner]) from its copy-on-write snapshot.
 //   - Sorting a large map.
 //   - Encoding the keys and elements of a large map or slice, if a shallow copy captures them. Other elements are
 //     encoded at once, which is the fastest way to copy everything that they refer to.
@@ -24,7 +24,8 @@ type Draft struct {
 	piece
 	typ   *Type
 	zeros Zeros
-	// copies holds the copied elements of large collections that [Draft.Inspect] has to check.
+	// copies holds the elements of large maps and slices as they were when the Draft was made. [Draft.Inspect] examines
+	// these copies instead of the originals.
 	copies map[collection]reflect.Value
 }
 
@@ -34,7 +35,7 @@ type piece struct {
 	holes []hole // sorted by offset
 }
 
-// hole is a part of an encoding that is written later.
+// hole is a placeholder in an encoding: an offset, and a function that later writes the bytes to insert there.
 type hole struct {
 	at   int
 	fill func(*writer)
@@ -52,7 +53,8 @@ func collectionOf(t *Type, v reflect.Value) collection {
 }
 
 const (
-	// large is the number of elements from which deferring a collection's encoding saves more than it costs.
+	// large is the minimum length of a map or slice whose encoding a [Draft] postpones. Shorter collections are cheaper
+	// to encode at once.
 	large = 128
 	// chunkBytes is how many bytes are written or read at once.
 	chunkBytes = 64 << 10
@@ -67,11 +69,11 @@ func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 	return d, w.err
 }
 
-// Finished wraps a complete encoding, produced by another codec, in a Draft.
+// Finished wraps bytes that are already completely encoded in a Draft.
 func Finished(b []byte) *Draft { return &Draft{piece: piece{b: b}, typ: &Type{}} }
 
-// Inspect is like [Type.Inspect] without a limit. v must point to the drafted value, which must not have changed since.
-// Elements that the draft has copied are checked later, by [Inspection.Losses].
+// Inspect searches all of *v for data that encoding would lose; see [Type.Inspect]. *v must be the value from which d
+// was made, and must not have changed since. Collections that d has copied are searched later, by [Inspection.Losses].
 func (d *Draft) Inspect(v any) *Inspection { return d.typ.inspect(v, math.MaxInt, d.copies) }
 
 // Save writes the encoding, in chunks.
@@ -99,13 +101,13 @@ func (d *Draft) finish(ctx context.Context, skipTables bool, out func([]byte) er
 	return w.err
 }
 
-// Check is like [Type.Check] for a value compiled with [Rules.Lasting]. It skips the tables, because they check each
-// value when it is stored, and decoding them could take much memory.
+// Check verifies that the encoded state in d can be decoded, by decoding it into v. It skips the entries of typed.Maps:
+// each was verified when it was stored, and decoding them all could take much memory.
 func (d *Draft) Check(ctx context.Context, v any) error {
 	return d.read(ctx, true, func(r reader) error { return d.typ.decode(r, v) })
 }
 
-// CheckDraft is [Outline.Check] for a draft.
+// CheckDraft returns an error if the value encoded in d could not be decoded into the named type; see [Outline.Check].
 func (o *Outline) CheckDraft(ctx context.Context, name []byte, d *Draft) error {
 	return d.read(ctx, false, func(r reader) error { return o.checkNamed(name, r) })
 }
@@ -149,7 +151,8 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// later leaves a hole at the current offset of a draft. fill writes the missing bytes when the draft is finished.
+// later postpones a part of the encoding. It records the current offset, and fill writes the bytes that belong there
+// when the [Draft] is finished.
 func (w *writer) later(fill func(*writer)) { w.holes = append(w.holes, hole{len(w.b), fill}) }
 
 // flush passes the buffer to w.out if it holds at least least bytes. It returns false once the writer has failed.
@@ -172,11 +175,11 @@ func (w *writer) expand(p piece, from int) {
 	w.b = append(w.b, p.b[from:]...)
 }
 
-// between returns the holes (deferred parts of an encoding) with from < offset <= to. They belong to the collection
-// element that is encoded in that byte range.
+// between returns the holes with from < offset <= to. A hole is a place in an encoding where bytes will be inserted
+// later. from and to delimit one encoded element of a list or map.
 //
-// A hole exactly at from belongs to the previous element, because no element begins with a hole. A nested collection
-// writes its length first, a [Pinner] writes its type code first, and a [Table] is never an element.
+// A hole exactly at from belongs to the previous element, because every element writes at least a length or a type code
+// before its first hole. A [Table] does not, but is never an element.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
@@ -188,11 +191,12 @@ func between(holes []hole, from, to int) []hole {
 type column struct {
 	typ   *Type
 	depth int
-	// slots holds a copy of every value if a shallow copy captures the values (typ.flat). Otherwise each value is
-	// encoded at once, and slots has a single element that is reused.
+	// slots is a slice of the values' Go type. If the type refers to no mutable memory (typ.flat), slots holds a copy
+	// of every value, to be encoded later. Otherwise it has a single element, used as scratch space.
 	slots reflect.Value
 
-	// Values that are not flat are encoded at once, into chunks. ends records where each value's encoding ends.
+	// These fields are used for values that refer to mutable memory, and so must be encoded at once. The encoded bytes
+	// are split into chunks, and ends[i] locates the end of value i.
 	w      writer // writes the last chunk
 	chunks []piece
 	ends   []columnEnd
@@ -209,7 +213,8 @@ func (w *writer) newColumn(t *Type, goType reflect.Type, n int) *column {
 	return c
 }
 
-// slot returns where a value is to be stored before add is called for it.
+// slot returns the variable into which the caller must copy the collection's i-th value, before passing it to
+// [column.add].
 func (c *column) slot(i int) reflect.Value {
 	if !c.typ.flat {
 		i = 0
@@ -230,7 +235,8 @@ func (c *column) add(v reflect.Value) {
 	c.ends = append(c.ends, columnEnd{len(c.chunks), len(c.w.b)})
 }
 
-// close stores the last chunk of a column, and takes over the column's error.
+// close finishes c after its last value was added. It moves c's write buffer into c.chunks, and passes any encoding
+// error on to w.
 func (w *writer) close(c *column) {
 	c.chunks = append(c.chunks, c.w.piece)
 	w.fail(c.w.err)
@@ -250,14 +256,15 @@ func (c *column) write(w *writer, i int) {
 	w.expand(piece{chunk.b[:end.at], between(chunk.holes, from, end.at)}, from)
 }
 
-// noteCopy keeps the copied elements of a collection for [Draft.Inspect].
+// noteCopy saves elems, the copy of the elements of the map or slice v. [Draft.Inspect] can then examine the copy
+// later, while v is being modified.
 func (w *writer) noteCopy(t *Type, v reflect.Value, elems *column) {
 	if t.elem.flat && !t.elem.inert {
 		w.draft.copies[collectionOf(t, v)] = elems.slots
 	}
 }
 
-// draftList drafts the elements of a large slice.
+// draftList captures the elements of the large slice v, so that they can be written later even if v changes.
 func (w *writer) draftList(t *Type, v reflect.Value) {
 	n := v.Len()
 	elems := w.newColumn(t.elem, v.Type().Elem(), n)
@@ -276,7 +283,7 @@ func (w *writer) draftList(t *Type, v reflect.Value) {
 	})
 }
 
-// draftMap drafts the entries of a large map.
+// draftMap captures the entries of the large map v, so that they can be sorted and written later even if v changes.
 func (w *writer) draftMap(t *Type, v reflect.Value) {
 	n := v.Len()
 	keys, elems := w.newColumn(t.key, v.Type().Key(), n), w.newColumn(t.elem, v.Type().Elem(), n)
@@ -290,7 +297,8 @@ func (w *writer) draftMap(t *Type, v reflect.Value) {
 	w.close(keys)
 	w.close(elems)
 	w.noteCopy(t, v, elems)
-	// The hole is filled for each check and again for saving, but the keys are sorted only once.
+	// Cache the sorted keys. The function below runs several times: once for each validation of the encoding, and once
+	// to save it.
 	var sorted *sortedKeys
 	w.later(func(w *writer) {
 		if sorted == nil {
@@ -313,7 +321,7 @@ type sortedKeys struct {
 
 type encodedKey struct{ from, to, index int }
 
-// sort encodes a column of n keys, and sorts them.
+// sort encodes the n map keys in c, and sorts them by their encoded bytes.
 func (c *column) sort(n int) *sortedKeys {
 	w, keys := c.w, make([]encodedKey, n)
 	w.piece, w.draft = piece{}, nil

@@ -35,7 +35,7 @@ func (t *Type) SetCodec(encode func(any) ([]byte, error), decode func([]byte, an
 	}
 }
 
-// CheckCodec returns an error if the foreign codec of t loses a part of the value that v points to.
+// CheckCodec returns an error if the user's custom codec would lose a part of *v when encoding and decoding it.
 func (t *Type) CheckCodec(v any) error {
 	if t.copy == nil || !t.callsUserCode {
 		return nil

@@ -14,8 +14,9 @@ import (
 // codecTags lists the struct tags with which common codecs rename a field.
 var codecTags = []string{"json", "msgpack", "cbor", "bson", "yaml", "toml", "xml"}
 
-// foreignName returns the name that identifies a field in the outline of a type with a foreign codec. It is unknown
-// which tag that codec reads, so the result joins the names from all known tags.
+// foreignName returns the name by which members identify a field when they compare their types and a custom codec is in
+// use. We don't know which struct tag that codec reads (json, cbor, ...), so the result joins the names from all common
+// tags.
 func foreignName(f *field, tag reflect.StructTag) string {
 	var names []string
 	for _, key := range codecTags {
@@ -30,8 +31,9 @@ func foreignName(f *field, tag reflect.StructTag) string {
 	return strings.Join(names, ",")
 }
 
-// CheckForeign is like [Outline.Check] for the decoded value that v points to. t must be compiled with [Rules.Foreign],
-// and [Type.SetCodec] must have been called.
+// CheckForeign returns an error if the Go value *v does not fit the named type in o. It replaces [Outline.Check] when
+// the user has a custom codec, whose bytes this package can't parse. t must be compiled with [Rules.Foreign], and
+// [Type.SetCodec] must have been called.
 func (o *Outline) CheckForeign(name []byte, t *Type, v any) error {
 	f := o.parts[plainParts].field(hashName(name))
 	if f == nil {
@@ -104,8 +106,9 @@ func (c foreignCheck) fields(p *part, t *Type, v reflect.Value) error {
 	return nil
 }
 
-// stopsAtZero tests whether the codec writes the field f even when it is zero, and then fails to decode the result into
-// a struct without f. It returns false for a codec that rejects the generated test structs.
+// stopsAtZero reports whether the field f, even when it is zero, breaks decoding on a member whose struct lacks f. To
+// find out, it encodes a test struct that has f with the custom codec, and decodes the bytes into a struct without f.
+// It returns false if the codec can't handle the test structs at all.
 func (c foreignCheck) stopsAtZero(f reflect.StructField) bool {
 	without := []reflect.StructField{{Name: f.Name + "Beside", Type: reflect.TypeFor[bool]()}}
 	with := append(without, reflect.StructField{Name: f.Name, Type: f.Type, Tag: f.Tag})

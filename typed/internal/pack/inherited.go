@@ -18,8 +18,9 @@ func CompileSaved(t reflect.Type, write, read string) (*Type, error) {
 	return p, c.checkInherited(p, t, at, write, read)
 }
 
-// checkInherited checks the fields of t that an inherited write or read method can't reach. If read is inherited, it
-// rejects a field that is clearly data. Other fields may be locks or caches, so they are only recorded in p.lost.
+// checkInherited finds the fields that would be lost because t inherits its marshaling methods from an embedded field.
+// The arguments write and read are the names of those methods. If the decoding method is inherited, a field that
+// clearly holds data is an error. The remaining fields may be locks or caches, so they are only recorded in p.lost.
 func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read string) error {
 	method, index := read, origin(t, read)
 	if index == nil {
@@ -38,8 +39,8 @@ func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read
 			if f.Index[0] == i || c.skips(f) || f.Type.Size() == 0 {
 				continue
 			}
-			// Reject the field only if the decoding method is inherited. A decoding method that t declares itself may
-			// recompute the field.
+			// An inherited decoding method can't restore the outer field f, so reject f if it holds data. If the outer
+			// type declares its own decoding method, that method may recompute f, so f is allowed.
 			if method == read && isData(f) {
 				return at.refuse("inherits %s from %v, so its field %s would be lost: write the methods %s "+
 					"and %[1]s for the outer type, or tag the field `codec:\"-\"` if it may be lost",
@@ -57,7 +58,8 @@ func isData(f reflect.StructField) bool {
 	if !f.IsExported() && (!f.Anonymous || f.Type.Kind() != reflect.Struct) {
 		return false
 	}
-	// Don't analyze types that marshal themselves, because that could recurse back to this field.
+	// Test whether the field's type can be encoded. Use shallow mode, because a full analysis could call isData for
+	// this field again, and recurse forever.
 	c := newCompiler(Rules{Tables: true})
 	c.shallow = true
 	_, err := c.compile(f.Type, place{})

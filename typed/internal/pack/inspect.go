@@ -12,7 +12,8 @@ import (
 // not look inside values that marshal themselves.
 type Inspection struct {
 	foreign bool
-	// dropped describes one of the losses that a foreign codec causes. It is empty if there are none.
+	// dropped is an error message about a field whose value the user's custom codec loses. It is empty if no such field
+	// was found.
 	dropped string
 	// budget is how many more values may be visited. It is negative once the search has been abandoned.
 	budget int
@@ -21,9 +22,10 @@ type Inspection struct {
 	spans  []span
 	losses map[string]bool
 
-	// copies holds the elements that a draft has copied. See [Draft.Inspect].
+	// copies holds copies of the elements of large maps and slices. They can be inspected later, while the originals
+	// change. See [Draft.Inspect].
 	copies map[collection]reflect.Value
-	// later holds the deferred visits of copies, which Losses runs.
+	// later holds the postponed inspections of large maps and slices. [Inspection.Losses] runs them.
 	later []func()
 }
 
@@ -33,26 +35,30 @@ type span struct {
 	at       *spot
 }
 
-// spot is a position within the root type, shared by all values at that position. Its path contains no map keys,
-// because they may be secret.
+// spot is a node in the tree of an inspected type's field paths, such as "State.Users[].Name". All elements of a
+// collection share one spot. Paths contain no map keys, because keys may be secret.
 type spot struct {
 	place
-	typ       *Type
-	outer     *spot
-	inner     []*spot // one for each field, or one for the elements; created on demand
+	typ   *Type
+	outer *spot
+	// inner holds the child nodes, which are created on demand. A struct has one for each field. A pointer, list or map
+	// has one for its element type.
+	inner     []*spot
 	keysTried int
 }
 
 const (
-	maxLosses = 5    // losses that are reported
-	maxFound  = 1000 // losses that are collected, from which the reported ones are chosen
-	// maxKeysTried limits how many keys or values at one position in the type are tested by encoding and decoding them,
-	// which is expensive.
+	// maxLosses is the maximum number of messages that [Inspection.Losses] returns.
+	maxLosses = 5
+	// maxFound limits how many problems an inspection collects. Only the first few, in sorted order, are reported.
+	maxFound = 1000
+	// maxKeysTried limits how many map keys or values are tested with an encoding round trip, which is expensive. The
+	// limit applies to each field path, such as "State.Users[]".
 	maxKeysTried = 1000
 )
 
-// Inspect visits up to limit parts of the value that v points to. It returns nil if there are more, or if the value
-// contains itself. The value may be modified once Inspect has returned.
+// Inspect searches *v for data that encoding would lose, such as shared memory and time zones. It gives up and returns
+// nil if *v is cyclic, or consists of more values than limit. The caller may modify *v once Inspect has returned.
 func (t *Type) Inspect(v any, limit int) *Inspection { return t.inspect(v, limit, nil) }
 
 func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *Inspection {
@@ -74,7 +80,9 @@ func (in *Inspection) Losses() []string {
 	}
 	slices.SortFunc(in.spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	shared := map[[2]*spot]bool{}
-	var last span // the span with the highest end so far
+	// last is the memory range with the highest end address so far. A range that starts before that address overlaps
+	// it.
+	var last span
 	for _, s := range in.spans {
 		if s.from < last.to && len(shared) < maxFound {
 			shared[[2]*spot{last.at, s.at}] = true
@@ -128,9 +136,8 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth--
 }
 
-// postpone reports whether the elements of the map or slice v can be inspected later, because the [Draft] has a copy of
-// them. If so, it queues that work for [Inspection.Losses]. Otherwise it reserves room in in.spans for their memory
-// ranges.
+// postpone queues the elements of the map or slice v to be inspected later, by [Inspection.Losses], and reports whether
+// it did. That is possible only if in.copies has a copy of the elements, because v itself may change in the meantime.
 func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 	t := at.typ
 	if t.form != formList && t.form != formMap {
@@ -181,7 +188,8 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 	}
 }
 
-// enter returns the spot of field i if s is a struct, and otherwise the spot of the elements of s.
+// enter returns the child node of s for struct field i, and creates it on first use. For a pointer, list or map, i is 0
+// and the child stands for the elements.
 func (s *spot) enter(i int) *spot {
 	if s.inner == nil {
 		s.inner = make([]*spot, max(len(s.typ.fields), 1))
@@ -199,7 +207,8 @@ func (s *spot) enter(i int) *spot {
 	}
 	s.inner[i] = next
 	for outer := s; outer != nil; outer = outer.outer {
-		if outer.typ == next.typ && outer.unshared == next.unshared { // the type contains itself
+		// For a recursive type, reuse the ancestor's node, so that the tree of field paths stays finite.
+		if outer.typ == next.typ && outer.unshared == next.unshared {
 			s.inner[i] = outer
 		}
 	}
@@ -225,14 +234,16 @@ func (in *Inspection) entries(at *spot, v reflect.Value) {
 	}
 }
 
-// hasOwnPart reports whether a part of a key marshals itself.
+// hasOwnPart reports whether the map key type t is or contains a type with its own marshaling methods.
 func (t *Type) hasOwnPart() bool {
 	return t.form == formBinary || t.form == formList && t.elem.hasOwnPart() ||
 		slices.ContainsFunc(t.fields, func(f field) bool { return f.typ.hasOwnPart() })
 }
 
 func comesBackEqual(t *Type, key reflect.Value) (equal bool) {
-	defer func() { _ = recover() }() // UnmarshalBinary may store something that can't be compared
+	// Return false if the comparison panics, which happens if UnmarshalBinary has stored an incomparable value in the
+	// key.
+	defer func() { _ = recover() }()
 	again := reflect.New(key.Type())
 	b, err := t.Append(nil, key.Addr().Interface())
 	return err == nil && t.Decode(b, again.Interface()) == nil && again.Elem().Equal(key)

@@ -31,10 +31,12 @@ type outlinedField struct {
 // These codes identify the kind of each type (part) in an [Outline]. Codes below plainParts are predefined types. Their
 // index in Outline.parts equals their code, so an encoded outline need not list them.
 const (
-	partAny     = 0 // any value is accepted
-	partBool    = 1
-	partInt8    = 2 // 3 to 5 are int16, int32 and int64
-	partUint8   = 6 // 7 to 9 are uint16, uint32 and uint64
+	partAny  = 0 // any value is accepted
+	partBool = 1
+	// The three codes after partInt8 stand for int16, int32 and int64.
+	partInt8 = 2
+	// The three codes after partUint8 stand for uint16, uint32 and uint64.
+	partUint8   = 6
 	partFloat32 = 10
 	partFloat64 = 11
 	partString  = 12
@@ -154,7 +156,8 @@ func (b outliner) composite(t *Type, goType reflect.Type) part {
 
 func (p *part) addField(name string, number int) {
 	if f := p.field(hashName(name)); f != nil {
-		f.part = partAny // hash collision: accept any value for both names
+		// Two field names have the same hash, so they can't be told apart. Accept a value of any type for both.
+		f.part = partAny
 		return
 	}
 	p.fields = append(p.fields, outlinedField{hashName(name), number})
@@ -259,13 +262,15 @@ func (o *Outline) checkNamed(name []byte, r reader) error {
 		return fmt.Errorf("there is no %q", name)
 	}
 	if f.part == partAny {
-		return nil // the value may be in another codec's format
+		// Any value is accepted here. Don't even parse it, because it may come from a custom codec instead of
+		// MessagePack.
+		return nil
 	}
 	o.check(&r, &o.parts[f.part])
 	return r.end()
 }
 
-// check consumes one value like [reader.value], but only verifies that it fits p.
+// check reads one encoded value from r without storing it, and sets r.err if the value does not fit the type p.
 func (o *Outline) check(r *reader, p *part) {
 	if r.depth++; r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
@@ -280,7 +285,8 @@ func (o *Outline) check(r *reader, p *part) {
 	r.depth--
 }
 
-// fits consumes an item's content like [reader.store], but only reports whether it fits p.
+// fits reports whether an encoded value could be decoded into the type p. The caller has already read the value's
+// header, and passes it as the last argument. fits reads the rest from r.
 func (o *Outline) fits(r *reader, p *part, it item) bool {
 	switch c, n := p.code, it.number; it.form {
 	case formPointer:
@@ -339,7 +345,8 @@ func (o *Outline) checkField(r *reader, p *part) {
 	}
 }
 
-// LacksField reports whether the named type has a field in other, at any depth, that it lacks in o.
+// LacksField compares the definitions of the named type in two outlines. It reports whether o is missing a field, at
+// any depth, that the other outline has.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
 	return !o.matches(name, other, func(_, _ *part) bool { return true })
 }
@@ -361,8 +368,8 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches compares the type with the given name in two outlines. It returns true if o's version has every field of
-// other's version, and the function alike accepts each pair of corresponding types.
+// matches compares the definitions of the named type in two outlines, recursively. It returns false if o is missing a
+// field that the other outline has, or if the callback alike returns false for any pair of corresponding types.
 func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
@@ -393,8 +400,8 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				left = append(left, pair{same.part, f.part})
 			}
 		default:
-			// Compare the key and element types next. That is harmless for a type without them, because the unset index
-			// 0 refers to partAny.
+			// Queue the key types and the element types for comparison. If a type has no key or element, the index is
+			// 0. That index means "any type", and always matches.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}

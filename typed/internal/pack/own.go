@@ -14,8 +14,8 @@ import (
 type ownType struct {
 	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
 	zero []byte
-	// zeroReturns is true if unmarshaling the bytes in the field zero yields the zero value. Any value with that
-	// encoding then counts as zero.
+	// zeroReturns is true if the zero value is still zero after MarshalBinary and UnmarshalBinary. Any value with the
+	// same encoding can then be treated as zero.
 	zeroReturns bool
 	// zeroFails is true if UnmarshalBinary rejects the encoding of the zero value, as it does for a null uuid.NullUUID.
 	zeroFails bool
@@ -24,15 +24,16 @@ type ownType struct {
 	zeroDiffers bool
 	// wrapsTime is true if the type only wraps a time.Time, and has the same encoding.
 	wrapsTime bool
-	// hides is true if the type has a field that a foreign codec can store only by calling the type's marshaling
-	// methods.
+	// hides is true if the type has a field, such as an unexported one, that a custom codec would lose unless it calls
+	// the type's marshaling methods.
 	hides bool
-	// pins is true if the type's only field is a Pinner.
+	// pins is true for a typed.Log, whose only field implements [Pinner]. Its content can be snapshotted now and
+	// encoded later.
 	pins bool
 }
 
-// Pinner is implemented by the content of a typed.Log. It can be captured now and marshaled later, and its encoding can
-// always be decoded.
+// Pinner is a value that can take a cheap snapshot of itself, and encode that snapshot later. Its encoding must always
+// be decodable. The event list inside a typed.Log implements it.
 type Pinner interface {
 	// Pin captures the current content. It returns a lower bound of the encoded length, and a function that returns the
 	// bytes that MarshalBinary would have returned at the time of Pin.
@@ -72,7 +73,8 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 	if c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t); !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
 	} else {
-		// It is unknown which method the foreign codec calls, so record unreachable fields without rejecting them.
+		// Look for fields that an inherited marshaling method would not save. Record them for a warning, but don't
+		// reject the type: the custom codec may call a different method.
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
 		first := slices.IndexFunc(methods, func(m string) bool { return hasMethod(t, m) })
 		err = c.checkInherited(p, t, at, methods[first], "")
@@ -104,8 +106,8 @@ func probe(t reflect.Type) (own ownType) {
 	return own
 }
 
-// printsAsZero reports whether the String method returns the same for v and for the zero value. This identifies types
-// whose zero value is meant to be usable, such as a decimal.
+// printsAsZero reports whether v has a String method that returns the same text as for the zero value of its type. If
+// so, v is assumed to behave like the zero value, as a decoded decimal 0 does.
 func printsAsZero(v reflect.Value) (same bool) {
 	defer func() { _ = recover() }()
 	zero, ok := reflect.New(v.Type()).Interface().(fmt.Stringer)
@@ -145,20 +147,22 @@ func unmarshal(v reflect.Value, data []byte) (err error) {
 	return v.Addr().Interface().(encoding.BinaryUnmarshaler).UnmarshalBinary(bytes.Clone(data))
 }
 
-// catch turns a panic into an error, because a zero value is often not meant to be used.
+// catch, when deferred, turns a panic into an error. This package calls users' marshaling methods on zero values, which
+// many types don't expect.
 func catch(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("panic: %v", p)
 	}
 }
 
-// Zeros selects when to omit a field that marshals itself and whose zero value does not survive a round trip. A decimal
-// is an example: its zero value is decoded with a pointer to 0.
+// Zeros selects when the encoder omits a zero-valued field that has a MarshalBinary method. The choice matters for
+// types whose zero value changes in a round trip. For example, a zero decimal contains a nil pointer, but after
+// decoding it contains a pointer to 0.
 type Zeros uint8
 
 const (
-	// KeepZero always encodes a zero field that marshals itself, as release 6 of this library does. With KeepZero or
-	// OmitBlank, decoding a value and encoding it again gives the same bytes, so both are suitable for digests.
+	// KeepZero writes a field that has a MarshalBinary method even if the field is zero, as release 6 of this library
+	// does. Use KeepZero or OmitBlank to hash a state: with these, the bytes are the same before and after a restore.
 	KeepZero Zeros = iota
 	// OmitZero omits the field if it is the Go zero value.
 	OmitZero
@@ -175,8 +179,8 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// In an argument or a result, keep a zero field if decoding it gives a value that behaves differently, for example
-	// because UnmarshalBinary allocates a map. Every release so far has done so, and the receiver may depend on it.
+	// Decide whether to write this zero field. Arguments and results (!w.lasting) include it if UnmarshalBinary makes a
+	// difference, for example by allocating a map. All releases have done so, and the receiver may rely on that call.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -194,9 +198,9 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned captures the content of a typed.Log, a [Pinner], to be encoded later, and reports whether it did. The
-// MessagePack type code must be written now, and depends on the length. So pinned defers only content that is certain
-// to need a 32-bit length.
+// pinned takes a snapshot of the typed.Log in v, to be encoded later. It does nothing and returns false if the encoding
+// might be shorter than 64 KiB. The MessagePack type code has to be written now, and below that size it depends on the
+// exact length.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()

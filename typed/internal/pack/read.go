@@ -22,9 +22,9 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
-// Check decodes b into v like [Type.Decode], to verify that b can be decoded. For arguments and other types without
-// [Rules.Lasting], it also verifies that release 6 of this library can decode b. That release fails if a type's
-// UnmarshalBinary rejects the encoding of its own zero value.
+// Check verifies that b can be decoded, by decoding it into v. For a command's argument, or any other type without
+// [Rules.Lasting], it is stricter than [Type.Decode]: it also fails if an UnmarshalBinary method rejects its type's
+// encoded zero value. Members on release 6 of this library would fail on such a value.
 func (t *Type) Check(b []byte, v any) error {
 	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
 }
@@ -50,8 +50,9 @@ type reader struct {
 	ahead   int
 	lenient bool
 	zeros   bool
-	// literal makes the reader call UnmarshalBinary even on an encoded zero value that the method is known to reject.
-	// [Type.Check] sets it to imitate release 6 of this library.
+	// literal disables a workaround. Normally the reader skips UnmarshalBinary for an encoded zero value that the
+	// method is known to reject. Release 6 of this library lacks the workaround, and [Type.Check] sets literal to test
+	// whether that release could decode a value.
 	literal bool
 	depth   int
 	err     error // once it is set, b is empty

@@ -12,11 +12,12 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
-// Table is the non-generic content of a typed.Map[K, V]. It stores its values encoded, so callers can't modify them
-// through a reference. It has the same encoding as a Go map, and is encoded as nil if it is empty. Its methods take a
-// *K and a *V, and panic for a value that can't be encoded and decoded again.
+// Table is the non-generic implementation of typed.Map[K, V]. It stores its values encoded, so callers can't modify
+// them through a reference. Its methods take a *K and a *V, and panic if a value can't be encoded and decoded again. A
+// Table is encoded like a Go map, or as nil if it is empty.
 //
-// This package recognizes a typed.Map by its two fields: a [0]func(K) V, and a Table.
+// This package recognizes a typed.Map by reflection, as a struct with two fields. The first has the type [0]func(K) V,
+// which reveals K and V. The second is the Table.
 type Table struct {
 	tree     *btree.Tree // nil until the table is first used
 	readOnly bool
@@ -29,7 +30,7 @@ func IsTable(t reflect.Type) bool {
 		t.Field(1).Type == reflect.TypeFor[Table]()
 }
 
-// TableIn returns the table of a typed.Map, which is addressable.
+// TableIn returns the Table inside v, which must be an addressable typed.Map.
 func TableIn(v reflect.Value) *Table { return (*Table)(v.Field(1).Addr().UnsafePointer()) }
 
 // Make allocates the tree, so that later copies of the table share the same entries.
@@ -96,8 +97,8 @@ func (t *Table) Stored(key any) []byte {
 	return b
 }
 
-// Track makes j record changes to the table, so that they can be undone. It does nothing if the table's tree is not
-// allocated yet. The caller's shallow copy of such a table stays empty, so restoring that copy undoes all changes.
+// Track makes j record changes to the table, so that they can be undone. A table whose tree is still nil needs no
+// recording: the caller also saves and restores the Table struct, which resets the tree to nil.
 func (t *Table) Track(j *btree.Journal) {
 	if t.tree != nil {
 		j.Track(t.tree)
@@ -204,8 +205,8 @@ func compileValue(t reflect.Type, at place) (*Type, error) {
 	return compiled, err
 }
 
-// stored returns the encoding of v for a table, or an error if it could not be decoded again. The second result is the
-// scratch buffer, for reuse.
+// stored encodes v as a value of a [Table], and fails if the result could not be decoded again. It uses buffer as
+// scratch space, and returns it as the second result for reuse.
 func (t *Type) stored(buffer []byte, v reflect.Value) (b, _ []byte, err error) {
 	buffer, err = t.Append(buffer[:0], v.Addr().Interface())
 	if err == nil && t.callsUserCode {
@@ -240,8 +241,9 @@ func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
 	return p, err
 }
 
-// checkTables rejects a table that is reached through a pointer, list or map. There could be any number of such tables,
-// and each might be copied before its tree is allocated. seen holds the types already reached indirectly.
+// checkTables rejects a typed.Map that is inside a pointer, list or map. Such Maps can't be allocated in advance, and a
+// copy of an unallocated Map would not share its entries. indirect is true if t itself is inside such a container. seen
+// stops the recursion for recursive types.
 func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
 	if indirect && seen[t] {
 		return nil
@@ -290,8 +292,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 		for _, e := range run {
 			setKey(key, e.Key())
 			w.value(t.key, key)
-			// A table keeps its values encoded with the rule OmitZero. If this writer treats zero fields differently,
-			// decode the value and encode it again.
+			// The stored bytes omit zero-valued fields that have a MarshalBinary method. If this writer has another
+			// policy for such fields, the bytes can't be copied as they are, so decode the value and encode it again.
 			if t.elem.callsUserCode && w.ownZeros != OmitZero {
 				elem.SetZero()
 				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
@@ -306,8 +308,9 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	}
 }
 
-// byEncoding returns the entries in the order in which a Go map is written: sorted by the encodings of their keys. Keys
-// whose encodings have the same first byte and length are already in that order in the tree.
+// byEncoding returns the entries sorted by their encoded keys, which is the order in which a Go map is written. It
+// groups the keys by the first byte and the length of their encoding. Within each group the tree's order is already
+// right, so only the groups need sorting.
 func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
 	type class struct{ first, length int }
 	runs := map[class][]btree.Entry{}
@@ -327,7 +330,8 @@ func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.
 	return sorted
 }
 
-// table reads n entries. It encodes each value again, because another release may have written it.
+// table decodes n map entries into a [Table]. A Table stores encoded values, but each value is still decoded and
+// encoded again, because another release may have encoded it differently.
 func (r *reader) table(t *Type, table *Table, n int) {
 	loader := btree.NewLoader(n)
 	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()

@@ -21,8 +21,8 @@ func (t *Table) report(key, value any, write bool) {
 	}
 }
 
-// callWatcher passes copies of the key and the value to the watcher. The originals then don't escape to the heap, which
-// would also slow down tables without a watcher.
+// callWatcher passes copies of the key and the value to the watcher. Passing the originals would make the compiler
+// allocate them on the heap, even for tables without a watcher.
 func (t *Table) callWatcher(key, value any, write bool) {
 	var shallow any
 	if value != nil {

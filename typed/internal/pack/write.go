@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// maxDepth limits how deeply a value may be nested. maxLastingDepth is the limit with [Rules.Lasting], and is higher
-// because a state is built from many arguments. The reader accepts twice maxLastingDepth.
+// maxDepth limits the nesting depth of an argument or a result. maxLastingDepth is the limit for a state, and is higher
+// because many commands may each add to its depth. The decoder accepts twice maxLastingDepth.
 const maxDepth, maxLastingDepth = 500, 10_000
 
 func tooDeep(levels int) error {
@@ -22,7 +22,8 @@ func tooDeep(levels int) error {
 // Append appends the encoding of *v to b. Equal values have equal encodings.
 func (t *Type) Append(b []byte, v any) ([]byte, error) { return t.AppendWith(b, v, OmitZero) }
 
-// AppendWith is like [Type.Append], but z selects when zero fields that marshal themselves are omitted.
+// AppendWith is like [Type.Append], but lets the caller choose how to treat zero-valued fields that have a
+// MarshalBinary method; see [Zeros].
 func (t *Type) AppendWith(b []byte, v any, z Zeros) ([]byte, error) {
 	w := t.newWriter(z)
 	w.b = b
@@ -48,9 +49,10 @@ type writer struct {
 	// err is the first error. Once it is set, nothing more is written.
 	err error
 
-	// draft is the draft being built. If it is nil, the writer encodes everything at once and leaves no holes.
+	// draft is set while the writer builds a [Draft], which defers the expensive parts of an encoding. If it is nil,
+	// the writer encodes everything at once.
 	draft *Draft
-	// out and skipTables are set only while a draft is being finished.
+	// out and skipTables are set only while the writer streams out the final encoding of a [Draft].
 	out        func([]byte) error // receives each chunk of b
 	skipTables bool               // write tables without their entries
 }

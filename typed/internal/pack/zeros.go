@@ -9,8 +9,9 @@ import (
 // drops fields that it doesn't know. But if a field was renamed, the reader would return a plausible zero. To detect
 // that, results include their zero fields, so a missing field means that the writer doesn't have it.
 
-// WriteZeros makes [Type.Append] write the zero fields of each struct that is not zero itself. It also makes
-// [Type.DecodeKnown] fail for a struct in which one field is unknown and another is missing.
+// WriteZeros enables the detection of renamed fields. [Type.Append] then also writes zero fields, unless their whole
+// struct is zero. [Type.DecodeKnown] assumes a rename, and fails, if a struct has both an unknown field and a missing
+// field.
 func (t *Type) WriteZeros() { t.zeros = true }
 
 // writtenIfZero reports whether [Type.WriteZeros] causes the field f to be encoded even when it is zero. It is false
@@ -19,8 +20,9 @@ func (f *field) writtenIfZero(of reflect.Value) bool {
 	return f.typ.form != formBinary && of.FieldByIndex(f.index).Kind() != reflect.Array
 }
 
-// checkRenamed is called for a struct that had an unknown field. It fails if a known field is missing too, which
-// suggests a rename. encoded begins with the struct's n fields.
+// checkRenamed is called after decoding a struct whose encoding had an unknown field. It fails the reader if the
+// encoding also lacks an expected field, because the field was then probably renamed. The argument encoded starts at
+// the first of the struct's n encoded fields.
 func (r *reader) checkRenamed(t *Type, v reflect.Value, encoded []byte, n int, unknown []byte) {
 	present := map[string]bool{}
 	for again := (reader{b: encoded}); n > 0; n-- {

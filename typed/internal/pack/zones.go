@@ -9,9 +9,9 @@ import (
 // offset. Release 6 of this library used the machine's local zone if the offset matched, so AddDate followed the
 // machine's daylight saving time. This file reproduces that behavior for groups that still have such members.
 
-// SetLocalTimes changes the zones of all wrappers of time.Time in *v. If local is true, they get the local zone where
-// release 6 of this library would use it; otherwise they get fixed offsets again. It skips typed.Maps, which release 6
-// does not have.
+// SetLocalTimes sets the time zone of every value in *v whose type wraps a time.Time. If local is true, times whose UTC
+// offset matches the local zone get that zone, as release 6 of this library decodes them. If local is false, times in
+// the local zone get a fixed offset. Values in a typed.Map are skipped, because release 6 has no such type.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())
