@@ -19,21 +19,24 @@ type actor struct {
 	// view calls f with the state locked for reading. It is [machine.view].
 	view func(f func(state any)) error
 
-	// feeds holds the application's feeds. A feed is replaced by a copy when [FeedOf.WithDelivery] changes its
-	// deliveries.
+	// feeds holds the application's feeds. They are shared with other state machines, so [FeedOf.WithDelivery] copies a
+	// feed before changing it.
 	feeds    []*feed
 	readers  []readers // one element for each feed
 	backlogs []backlog // one element for each feed
-	// lacked is nil unless the state records feed deliveries that this program has not registered.
+	// lacked describes the event consumers that appear in the state, but that this program has not registered with
+	// [FeedOf.Deliver]. It is nil if there are none.
 	lacked atomic.Pointer[lackedDeliveries]
-	// refusing counts the attempts to delete the group that are waiting for events to be delivered. See RefuseCommands.
+	// refusing counts the attempts to delete the group that are waiting for its events to be delivered. While it is
+	// positive, the leader rejects the application's commands.
 	refusing atomic.Int32
 
 	// conf holds parts of the last applied configuration, for use without a lock. It is never nil.
 	conf atomic.Pointer[configurationView]
-	// held is true while alarms, deliveries and background work are suspended; see [Release]. restored is the log index
-	// at which a backup was last restored, or 0. Both change only together with the state.
-	held     atomic.Bool
+	// held is true while alarms, event delivery and background work are suspended; see [Release]. It is written only
+	// under the state's write lock.
+	held atomic.Bool
+	// restored is the log index at which a backup was last restored, or 0. It is guarded by the state's lock.
 	restored raft.Index
 
 	background backgroundWork
@@ -52,8 +55,9 @@ func (a *actor) init(app *registry, view func(func(state any)) error) {
 
 // leadership holds the workers of one term in which the member leads.
 type leadership struct {
-	end     context.CancelFunc
-	workers []*worker // one for each duty
+	end context.CancelFunc
+	// workers has one worker for each of the leader's tasks, such as an alarm.
+	workers []*worker
 }
 
 func (a *actor) group() string {
@@ -141,8 +145,8 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 // These timeouts are multiples of the election timeout. Their sum bounds how long a watch or a poll waits on a member
 // that is cut off from its group.
 const (
-	// quietTimeouts is how long a reader waits for a change before it checks that the member is in contact with its
-	// group.
+	// quietTimeouts is how many election timeouts a watch or a poll waits for a state change before it checks that the
+	// member is still in contact with its group.
 	quietTimeouts = 3
 	// contactTimeouts is how many election timeouts a member may take to confirm that it is in contact with its group.
 	// That leaves time for one or two elections.

@@ -8,27 +8,27 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Alarm registers a command that the group runs by itself. The state says when: next returns the time at which it has
-// to act, or the zero time if there is nothing to do. Once the log's time has reached that time, ring is called like
-// any [Command], on every member:
+// Alarm registers a replicated timer: a command that the leader proposes when a deadline in the state has passed. The
+// next function returns the earliest deadline, or the zero time if there is none. The ring function handles the work
+// that is due, and runs on every member like any [Command]:
 //
 //	func (s *Store) NextExpiry() time.Time { ... } // the earliest deadline
 //	func (s *Store) Expire(e raft.Entry)   { ... } // removes what is due by e.Time
 //
 //	var _ = typed.Alarm(app, "expire", (*Store).NextExpiry, (*Store).Expire)
 //
-// An alarm is never early: e.Time is not before the result of next. It is late by milliseconds, or for as long as the
-// group has no leader, so other commands may see overdue items. Nothing has to be set again after an election, a move
-// or a restore, and the group sleeps until the time has come.
+// An alarm is never early: e.Time is not before the deadline. It is late by milliseconds, or for as long as the group
+// has no leader, so other commands may see overdue items. It survives elections, moves of replicas and restores, and
+// the group can quiesce until the deadline.
 //
-// Like a command, next must depend only on the state. Like a query, it must change nothing, and should be quick. The
-// alarm rings repeatedly while it is due, so ring may do a part of the work, such as the first thousand items. If it
-// does not catch up for a minute, node.Node.Health warns.
+// The next function must depend only on the state, must not change it, and should be quick. The ring function is called
+// repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
+// items. If the alarm stays overdue for a minute, node.Node.Health warns.
 //
 // With the option [Atomic], an alarm that would panic does not ring. node.Node.Health warns, and other commands go on.
 //
-// The result is for tests: the command does nothing unless the alarm is due. The options, the name
-// and the panics are those of [Command].
+// Alarm returns the command for use in tests. It does nothing unless the alarm is due. Alarm treats its name and
+// options as [Command] does, and panics in the same cases.
 func Alarm[S any](
 	app *App[S], name string, next func(*S) time.Time, ring func(*S, raft.Entry), opts ...Option,
 ) *CommandOf[struct{}, struct{}] {
@@ -43,7 +43,9 @@ func Alarm[S any](
 }
 
 func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(any) time.Time) {
-	_ = app.add(func() { // can't fail: Command has checked that the app is not sealed
+	// app.add fails only once a state machine exists, and then registering the alarm's command would already have
+	// panicked.
+	_ = app.add(func() {
 		command.method.alarm = true
 		app.alarms = append(app.alarms, command)
 		app.duties = append(app.duties, duty{
@@ -69,7 +71,7 @@ type alarm struct {
 	asked time.Time
 	// rungFor is the due time for which the alarm's command was last proposed.
 	rungFor time.Time
-	// first is when the alarm's command was first proposed for the current due time, rungFor.
+	// first is when the alarm's command was first proposed for the current deadline.
 	first time.Time
 	// last is when the latest proposal of the alarm's command returned.
 	last time.Time
@@ -84,8 +86,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	err := a.actor.view(func(s any) {
 		begun := time.Now()
 		due = a.next(s)
-		// Rest nine times as long as the call of next took, so that a slow next blocks commands for only about a tenth
-		// of the time.
+		// The user's function a.next runs under the state's lock, and so blocks commands. Pause nine times as long as
+		// it took, so that it holds the lock for only about 10% of the time.
 		a.worker.rest = min(max(settle, 9*time.Since(begun)), time.Second)
 	})
 	if err != nil {
@@ -98,12 +100,13 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		}
 		return min(wait, recheck), nil
 	}
-	var pause time.Duration // no pause while overdue work remains
+	// By default, propose the alarm's command at once, because its work is overdue.
+	var pause time.Duration
 	switch {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
-	// The alarm has no backlog: this work became due around the previous command, or later. Pause briefly, so that the
-	// next command handles more work at once.
+	// The alarm is keeping up: its deadline is no older than its previous proposal, give or take a few milliseconds.
+	// Pause briefly, so that the next proposal handles several deadlines at once.
 	case due.After(a.asked.Add(-settle)):
 		pause, a.busySince = settle, time.Time{}
 	}
@@ -123,9 +126,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	return 0, err
 }
 
-// ringPause returns the pause between two commands of an alarm. The argument is how long the alarm has been ringing for
-// the same due time. At first the pause is short, because much work may be due at once. Later it is long, because the
-// program may have forgotten to advance the due time, and must not fill the log.
+// ringPause returns how long to wait before proposing an alarm's command again when its deadline has not moved. The
+// argument is the time since the first proposal for that deadline. The pause starts short, because the work may just
+// need several commands. Later it is long, so that a program that forgets to advance the deadline can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < tolerated {
 		return settle

@@ -23,17 +23,20 @@ type registry struct {
 	options
 	state stateType
 
-	mu       sync.Mutex
-	sealed   bool // a machine exists, so nothing more can be registered
+	mu sync.Mutex
+	// sealed is set when the first state machine is created. Nothing can be registered after that.
+	sealed   bool
 	version  uint32
 	commands map[string]*method
 	queries  map[string]*method
 	schemas  schemas
 
 	// The following fields are modified only inside [registry.add], under mu, and never once a state machine exists.
-	alarms     []*CommandOf[struct{}, struct{}]
-	feeds      []*feed
-	duties     []duty // excludes the duties of feeds
+	alarms []*CommandOf[struct{}, struct{}]
+	feeds  []*feed
+	// duties lists the tasks that the leader runs, such as alarms. The tasks of a feed are not included; see
+	// [feed.duties].
+	duties     []duty
 	logs       []unfedLog
 	background []func(ctx context.Context, group string, n *node.Node)
 }
@@ -45,8 +48,8 @@ type method struct {
 	number int // its position among all commands and queries, in the order of registration
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
-	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. It fails only if the
-	// argument can't be decoded. For localTimes, see [machine.followZones].
+	// run decodes arg, calls the user's function on the state, and returns the encoded reply. It fails only if arg
+	// can't be decoded. If localTimes is true, wrapped times in arg get the local time zone; see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
@@ -128,7 +131,8 @@ const maxNameBytes = 255
 var errSealed = errors.New("NewMachine was called already, and its member might have needed " +
 	"this: register everything before the service starts, best in package variables")
 
-// add calls change with the lock held, unless the application is sealed.
+// add calls change with r.mu held. It fails instead if a state machine has already been created, because registration
+// is then closed.
 func (r *registry) add(change func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,7 +143,6 @@ func (r *registry) add(change func()) error {
 	return nil
 }
 
-// register adds a command or a query.
 func (r *registry) register(kind usage, m *method, opts []Option) error {
 	o := options{errors: slices.Clone(r.errors)}
 	if err := o.set(kind, opts); err != nil {

@@ -9,20 +9,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Atomic is an option of [New] with which a command that fails changes nothing.
+// Atomic is an option of [New] that makes commands all-or-nothing: if a command returns an error, its changes are
+// rolled back.
 //
-// If a command returns an error, its changes are rolled back. If it would panic, its caller gets an error with the
-// outcome raft.NotAppended, the member logs the stack, and the group goes on. To find that out, the member runs each
-// command on trial before it proposes the command, and undoes the changes. The trial sees all commands that completed
-// before the call, but not those that are still under way. So a panic that only a concurrent command brings about
-// still stops every member; docs/STATE_MACHINES.md lists all such cases.
+// Atomic also guards against panics. A member test-runs each command and undoes its changes before proposing it. If
+// that run panics, the caller gets an error with the outcome raft.NotAppended, the member logs the stack, and the group
+// keeps running. The test run sees all commands that completed before the call, but not concurrent ones. So a panic
+// that depends on a concurrent command still stops every member; docs/STATE_MACHINES.md lists all such cases.
 //
 // Numbers, strings, times, a [Map], a [Log], and arrays and structs of those are rolled back at a cost that does not
 // grow with the state. [New] panics for any other field, such as a Go map, a slice or a pointer, unless the field has
 // the tag `codec:",small"`. Such a field is copied before each command. The values of a Map may contain anything.
 //
-// A running service can add the option in a rolling upgrade. Its commands are rolled back once all members have the
-// option, and earlier entries keep their effect when they are replayed.
+// A running service can add the option in a rolling upgrade. Rollback begins once all members have the option. Earlier
+// entries keep their effect when they are replayed.
 func Atomic() Option {
 	return Option{"Atomic", []usage{forNew}, func(o *options) error {
 		o.atomic = true
@@ -30,15 +30,15 @@ func Atomic() Option {
 	}}
 }
 
-// atomicMark is a fake command name. A member lists it in the schema that it publishes, to tell the others that its
-// program uses [Atomic]. A flag would not work, because release 7 of this library ignores a schema with an unknown
-// flag.
+// atomicMark is a fake command name. A member that uses [Atomic] announces this by adding the name to its schema, the
+// list of commands that it publishes to the group. A new flag in the schema's header would not work, because release 7
+// of this library would then ignore the whole schema.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
 
-// notAtomicError returns why a program without [Atomic] refuses an atomic command. own is true if that program is the
-// leader's.
+// notAtomicError returns the error for an atomic command that is rejected because a member does not use [Atomic]. own
+// is true if that member runs the same program as the leader.
 func notAtomicError(own bool) error {
 	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
 	if own {
@@ -47,9 +47,9 @@ func notAtomicError(own bool) error {
 	return err
 }
 
-// noteAtomicSupport records the members whose programs lack [Atomic]. As in [machine.Gate], a member that has never
-// reported a schema does not count. If such a member counted, a new group could not roll back failed commands until all
-// its members had started.
+// noteAtomicSupport records which members have announced that they run without [Atomic]. Failed commands are not rolled
+// back while there are any. Members that have announced nothing yet are ignored, so that rollback works in a new group
+// before all its members have started.
 func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {
 		return

@@ -10,37 +10,37 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// Background registers work that runs beside every member of the application, leader or not: in a
-// cluster, once for each replica. It is for what neither an [Alarm] nor a [Feed] can do, such as
-// filling a cache. Call it before the first member starts.
+// Background registers a function that runs alongside every member of the application, leader or not. In a cluster, it
+// runs once for each replica. Use it for work that neither an [Alarm] nor a [Feed] can do, such as filling a cache.
+// Call Background before the first member starts.
 //
-// f is called in a goroutine of its own when the member has started, with the name of its group.
-// The context ends when the member does, and whatever stops the member waits for f to return. A
-// panic is logged, and f is not called again.
+// Once the member has started, f is called in its own goroutine with the group's name. Stopping the member cancels the
+// context, and waits for f to return. If f panics, the panic is logged, and f is not called again.
 //
-// f does not run while the group is on hold. Its context ends before the member loads a held state, and f is called
-// again after [Release].
+// A backup can be restored with its side effects suspended ("on hold"). The member cancels f's context before it loads
+// such a state, and calls f again after [Release].
 func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
 	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
 		panic(fmt.Sprintf("typed.Background: %v", err))
 	}
 }
 
-// backgroundWork is the [Background] work of one member. It runs while the member is started and not suspended.
+// backgroundWork tracks the goroutines that run the [Background] functions on one member. They run once the member has
+// started, except while the group's side effects are suspended.
 type backgroundWork struct {
 	mu        sync.Mutex
 	started   bool
 	suspended bool
 	// cancel cancels the context of the [Background] functions. It is nil while they don't run.
 	cancel context.CancelFunc
-	// calls has the latest call of each function. It is nil until the work first runs.
+	// calls holds the latest call of each [Background] function. It is nil until they are first started.
 	calls []*backgroundCall
 }
 
 type backgroundCall struct {
 	done chan struct{}
-	// returned is true if the function has returned normally, and false if this call or an earlier call has panicked.
-	// It is valid once done is closed.
+	// returned is true if the user's [Background] function has returned normally, and false if it has ever panicked.
+	// Read it only after the done channel is closed.
 	returned bool
 }
 

@@ -10,7 +10,8 @@ import (
 // callMeter counts the calls of a machine's commands and queries, for node.Metrics. A committed command costs it one
 // reading of the clock and two atomic additions.
 type callMeter struct {
-	// counters has an element for each method.number. It is nil unless a member runs the machine.
+	// counters has one element for each command and query, indexed by method.number. It is nil if the state machine
+	// runs without a member, as in a simulation.
 	counters []bridge.CallCounters
 	// epoch is the base from which times are measured. time.Since(epoch) is cheaper than time.Now, because it reads
 	// only the monotonic clock.
@@ -61,11 +62,11 @@ func (c *callMeter) countTrialPanic(m *method) {
 	}
 }
 
-// runCounted is [machine.run], and counts the command.
+// runCounted calls [machine.run], and records the call in the metrics.
 func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
-	// Don't count an entry that only records a panic. The panic was counted in the dry run, before the entry was
-	// proposed.
+	// Skip the metrics if the entry only records that the command panicked when it was test-run before being proposed.
+	// The proposing member has already counted that panic.
 	if err == nil && reply[0] != replyPanicked {
 		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
 	}
@@ -76,7 +77,9 @@ func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 func (m *machine) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
 	begun := m.meter.now()
 	defer func() {
-		if err == nil { // otherwise the argument could not be decoded, and the method has not run
+		// Count the call only if the query's method has run. A non-nil err means that the argument could not be
+		// decoded.
+		if err == nil {
 			m.meter.count(q, begun, reply)
 		}
 	}()

@@ -31,7 +31,6 @@ func newCoder(t reflect.Type, own *ownCodec) (coder, error) {
 	return coder{t, own, packed}, err
 }
 
-// zero returns a pointer to a new zero value.
 func (c coder) zero() any { return reflect.New(c.goType).Interface() }
 
 func compileType(t reflect.Type, own *ownCodec, lasting bool) (*pack.Type, error) {
@@ -60,10 +59,11 @@ func (c coder) appendWhole(b []byte, v any) ([]byte, error) {
 	return b, err
 }
 
-// checkForeign returns an error if b, which the user's codec has encoded, can't be decoded. If o is not nil, it also
-// checks the value against the named type in o.
+// checkForeign returns an error if the user's custom codec can't decode b. If o is not nil, it describes another
+// member's types, and the decoded value must also fit the type with the given name there.
 func (c coder) checkForeign(o *pack.Outline, name, b []byte) (err error) {
-	defer func() { // a panic would crash the member's own goroutine
+	// Turn a panic in the user's codec into an error. It would otherwise crash the member.
+	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the codec panics: %v", p)
 		}
@@ -83,7 +83,7 @@ func (c coder) decode(b []byte, v any) error {
 	return c.own.unmarshal(bytes.Clone(b), v) // the codec may retain its input, and b belongs to the log
 }
 
-// check returns why an encoded value can't be decoded.
+// check returns an error if b, which c has just encoded, can't be decoded again.
 func (c coder) check(b []byte) error {
 	switch {
 	case c.own != nil:

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Target is the group to which a call goes. Pass the [*node.Node] of any member whose state machine
-// is from [App.NewMachine], or a group of package cluster. Commands also work through anything that
-// passes Apply on to one.
+// Target is the group to which a call goes. Pass the [*node.Node] of any member whose state machine is from
+// [App.NewMachine], or a group of package cluster. Commands, but not queries, also accept a wrapper that forwards Apply
+// to either of these.
 type Target interface {
 	Apply(ctx context.Context, cmd []byte, opts ...node.ApplyOption) (node.Result, error)
 }
@@ -62,9 +62,8 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 	return call.result, nil
 }
 
-// Encode returns the command as bytes: for rafttest.WithCommands, for node.Node.Submit, or for
-// node.Node.Apply with options. It panics where Do would fail to encode the argument, for instance
-// because that contains itself, and for any option but [Key].
+// Encode returns the command as bytes, for use with rafttest.WithCommands, node.Node.Submit, or node.Node.Apply. It
+// panics if arg can't be encoded, for example because it is cyclic, or if it is given an option other than [Key].
 func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 	return c.method.mustEncode(&arg, merged(opts))
 }
@@ -82,7 +81,8 @@ func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 	return arg, true
 }
 
-// Result returns what Do would, given the Value of the node.Result of a command from Encode.
+// Result decodes the reply to a command that was built with [CommandOf.Encode] and submitted directly. Pass it
+// node.Result.Value. It returns the same result or error as [CommandOf.Do] would.
 func (c *CommandOf[A, R]) Result(value any) (R, error) {
 	var result R
 	if err := c.method.decodeValue(value, &result); err != nil {

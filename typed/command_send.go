@@ -28,8 +28,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// Clear the atomic flag, because the leader's process may run an older release that can't decode the flag. A
-		// newer leader sets the flag again in the dry run that it does before proposing the command.
+		// Clear the atomic flag before forwarding the command, because the leader may run an older release that can't
+		// decode it. A leader that supports [Atomic] sets the flag again before it proposes the command.
 		cmd[flagsOffset] &^= flagAtomic
 		err = m.checkRouter(r)
 	}
@@ -71,7 +71,8 @@ func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, re
 	return m.decodeValue(r.Value, result)
 }
 
-// doOnce repeats a command that has a key until the group has answered it.
+// doOnce sends a command that has an idempotency key, and retries while its outcome is unknown. The key ensures that
+// the command is applied only once.
 func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
 	begun, unanswered := time.Now(), unanswered
 	if routerOf(to) != nil {
@@ -81,7 +82,8 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 	if !unanswered(err) {
 		return err
 	}
-	// Stop retrying well before the key expires, because a later retry would be applied again.
+	// Stop retrying well before the group forgets the idempotency key. After that, a retry could apply the command
+	// twice.
 	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.keepFor()/2))
 	defer cancel()
 	earlier := raft.OutcomeOf(err)
@@ -98,7 +100,8 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
 			earlier = last
 		}
-		// Retry after ErrBusy from a member, which may soon have capacity, but not if the table of keys is full.
+		// Keep retrying while the outcome is unknown or the member is just overloaded. An ErrBusy that is also a
+		// finalError means that there is no room for more idempotency keys, and is not retried.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
 			return withOutcome(err, earlier, nil)
 		}
@@ -120,9 +123,9 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome builds the error of a command that was retried. It returns err, the last attempt's error, but with the
-// outcome of the earlier attempts if they may have been applied. The result also wraps ended, the context's error,
-// unless that is nil.
+// withOutcome returns the error for a command whose retries have all failed. It starts from err, the last attempt's
+// error. If an earlier attempt may have been applied, it reports that attempt's outcome instead. The last argument is
+// the context's error, which is wrapped too unless it is nil.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {

@@ -11,15 +11,16 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Under package service the members compare their states automatically. Each member sets a timer at the first change
-// after a comparison, and all cancel their timers when the next comparison begins. So an idle group stays quiescent,
-// and elections don't postpone a comparison.
+// This file schedules automatic checks that all members have the same state. Package service enables them. Every member
+// starts a timer at the first state change after a check. The first timer to fire starts the next check, which cancels
+// the other timers. So an idle group stays quiescent, and a leader change does not postpone a check.
 
-// maxComparedPause is the longest that a digest may block commands if states are to be compared automatically. All
-// members pause at the same entry, so a comparison blocks the whole group.
+// maxComparedPause limits the cost of the automatic check for diverged states. The check is skipped if capturing the
+// state would block commands for longer than this. All members capture their states at the same entry, so the whole
+// group would stall.
 const maxComparedPause = 50 * time.Millisecond
 
-// These are the logged reasons for not comparing states.
+// These are the reasons that a member logs when it can't run the automatic check for diverged states.
 const (
 	noDigest   = "the state saves itself, and has no method Digest"
 	unmeasured = "the pause that a comparison would cause is unknown since the state was restored; the next snapshot measures it"
@@ -29,35 +30,44 @@ const (
 	unanswerable = "the last attempt has failed"
 )
 
-// comparer schedules the automatic comparisons on one member.
+// comparer decides when this member starts an automatic check that all members have the same state.
 type comparer struct {
-	about time.Duration // average delay from a change to the comparison; 0 disables comparisons
+	// about is the average delay between a state change and the next check for diverged states. Zero disables the
+	// checks.
+	about time.Duration
 
 	mu sync.Mutex
 	// wait is how long this member waits after a state change before it starts a comparison. It is 0.5 to 1.5 times the
 	// average delay, comparer.about.
-	wait    time.Duration
-	begin   func() // called by the timer; nil while the member does not run
-	changed bool   // the state has changed since the last comparison began
+	wait time.Duration
+	// begin starts a comparison of the members' states when the timer fires. It is nil while the member is not running.
+	begin func()
+	// changed is true if the state has changed since the members last began to compare their states.
+	changed bool
 	timer   *time.Timer
-	said    string // why the last comparison was skipped
+	// said is the last logged reason for not comparing the members' states. It avoids logging the same reason
+	// repeatedly.
+	said string
 
-	pause     time.Duration // how long the last snapshot or digest blocked commands
-	ownDigest time.Duration // how long the state's own Digest method last blocked commands
-	// restored is true if comparer.pause was not measured, but estimated from the duration of a snapshot restore. The
-	// estimate is an upper bound.
+	pause time.Duration // how long the last snapshot or digest blocked commands
+	// ownDigest is how long the last call of the user's Digest method blocked commands.
+	ownDigest time.Duration
+	// restored is true if the field pause holds the duration of the last snapshot restore. That serves as an upper
+	// bound on the time to capture the state, until a real capture has been timed.
 	restored bool
 }
 
-// CompareAfterChanges makes the members compare their states after each change, with a delay of 0.5 to 1.5 times about.
-// Package service finds this method by its name, and calls it before the member starts.
+// CompareAfterChanges enables the automatic check for diverged states. The argument is the average delay between a
+// state change and the check; each member's delay is within 50% of it. Package service calls this method through a type
+// assertion before the member starts.
 func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
 
 // Started implements bridge.Actor.
 func (m *machine) Started() {
 	m.actor.Started()
 	if c := &m.comparer; c.about > 0 {
-		// Members wait for different times, because thousands of groups may change at once.
+		// Derive a jitter from the group and member IDs, so that thousands of groups that change together don't all
+		// compare their states at once.
 		h := hashOf([]byte(string(m.member.Group()) + "/" + string(m.id)))
 		wait := c.about/2 + time.Duration(binary.BigEndian.Uint64(h[:])%uint64(c.about))
 		c.update(func() { c.wait, c.begin = wait, func() { m.member.Go(m.compare) } })
@@ -65,7 +75,8 @@ func (m *machine) Started() {
 	}
 }
 
-// update makes a change, and then sets or stops the timer.
+// update calls change under c.mu. It then starts the timer for the next comparison of the members' states if a
+// comparison is needed, and otherwise stops the timer.
 func (c *comparer) update(change func()) {
 	if c.about == 0 {
 		return
@@ -82,10 +93,12 @@ func (c *comparer) update(change func()) {
 	}
 }
 
-// setChanged is called with true after a change of the state, and with false at a comparison.
+// setChanged records whether the state has changed since the members last compared their states, and schedules or
+// cancels the next comparison.
 func (c *comparer) setChanged(changed bool) { c.update(func() { c.changed = changed }) }
 
-// notePause records how long a snapshot or a digest has blocked commands since begun.
+// notePause records how long capturing the state has blocked commands. begun is when the capture started. ownDigest is
+// true if the time was spent in the user's Digest method.
 func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	c.update(func() {
 		if ownDigest {
@@ -96,7 +109,8 @@ func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	})
 }
 
-// noteRestore records a restore that started at begun, and uses its duration as an estimate of the pause.
+// noteRestore records that a snapshot was restored. The time since begun serves as an estimate of how long hashing the
+// state would block commands.
 func (c *comparer) noteRestore(begun time.Time) {
 	c.update(func() { c.changed, c.pause, c.restored = true, time.Since(begun), true })
 }
@@ -173,7 +187,7 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	return false
 }
 
-// decodedCopy returns a copy of the state that has no entries in its Maps.
+// decodedCopy copies the state by encoding and decoding it. The entries of [Map] fields are left out.
 func (m *machine) decodedCopy(ctx context.Context) (any, error) {
 	t, copied := &m.app.state, m.app.state.zero()
 	state, err := m.encode(pack.OmitZero)

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// These are the names of the control commands, which are built into every application since release 8 of this library.
-// A member lists them with its other commands in the schema that it publishes. So the leader rejects them while a
-// member runs release 7, and a schema that lists them identifies release 8 or later.
+// These are the names of the commands that release 8 of this library added to every application. Each member publishes
+// the list of commands that it knows, so these names also reveal whether it runs release 8 or later. The leader rejects
+// these commands while any member runs an older release.
 const (
 	// releaseName is the command that [Release] sends to resume alarms, deliveries and background work. It has no
 	// argument.
@@ -23,16 +23,16 @@ const (
 
 func isControl(name []byte) bool { return string(name) == releaseName || string(name) == trimName }
 
-// controlTypes lists the library's built-in commands, in the form in which they are added to every application's
-// schema.
+// controlTypes lists the library's built-in commands. Every member publishes them along with the application's own
+// commands.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
-// knowsControl reports whether the schema comes from release 8 or later of this library. That release added the
-// built-in control commands, [Release] and [Event].History. A nil schema was too new to decode, so the result is true.
+// knowsControl reports whether the member that published s runs release 8 or later of this library, and so knows
+// built-in commands such as [Release]. A nil s stands for a schema that is too new to decode, so the result is true.
 func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
 
-// applyOwn handles c without calling the application if c is a built-in command, or an alarm while alarms are
-// suspended. It returns false for any other command.
+// applyOwn applies the commands that don't reach the application's code. It runs the library's built-in commands, and
+// skips the command of an [Alarm] while side effects are suspended. It returns false for any other command.
 func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
@@ -45,13 +45,13 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl returns an error if a built-in command must not enter the log, because some member may be too old to
-// apply it. The usual check against the members' schemas is not enough, because release 6 of this library publishes no
-// schema.
+// admitControl rejects a built-in command unless every member is known to be new enough to apply it. Other commands are
+// only checked against the command lists that members publish. That would miss members on release 6 of this library,
+// which publish none.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
-		// Always allow [Release] in a group that is on hold. Any member too old for this command has already stopped,
-		// because it could not read the snapshot that set the hold.
+		// Always allow [Release] while the group's side effects are suspended. A member too old to know this command
+		// has already stopped, because it could not read the snapshot that suspended them.
 		return nil
 	}
 	return m.conf.Load().checkUpgraded()

@@ -7,10 +7,11 @@ import "errors"
 // TypedVersion returns [App.Version].
 func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
 
-// TypedState returns the *S.
+// TypedState returns a pointer to the application's state.
 func (m *machine) TypedState() any { return m.state }
 
-// TypedAlarms returns the commands of the alarms, which a simulation has to propose itself.
+// TypedAlarms returns the encoded command of each [Alarm]. A simulation has to propose them itself, because it runs no
+// alarm timers.
 func (m *machine) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))
@@ -30,7 +31,7 @@ func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	return command.name, command.args.decodeAny(c.arg), key
 }
 
-// TypedWithoutKey returns a command without its key, or nil if it has none.
+// TypedWithoutKey returns cmd with its idempotency key removed, or nil if cmd has no such key.
 func (m *machine) TypedWithoutKey(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil || !c.keyed {
@@ -50,7 +51,8 @@ func (m *machine) TypedResult(cmd []byte, value any) any {
 	return command.anyReply(applying, reply)
 }
 
-// TypedOnQuery registers f to be called for each query. Call it before a member uses the machine.
+// TypedOnQuery lets package rafttest observe queries: f is called with the name and the encoded argument of each. Call
+// it before the member starts.
 func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
 // TypedQueryArgument decodes the argument of the named query, as the callback of TypedOnQuery has received it.

@@ -10,8 +10,8 @@ import (
 // These methods let package rafttest see what a command changes. It finds them by their names, and calls them only on
 // machines that belong to no member.
 
-// TypedWatchMaps has f called for each entry of a Map that the next command reads or writes. The field is the Map's
-// path in the state, such as ".Seats". For the value, see [pack.Watcher].
+// TypedWatchMaps registers f to be called for each [Map] entry that the next command reads or writes. f gets the Map's
+// field path in the state, such as ".Users", the key, and a pointer to the value; see [pack.Watcher].
 func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool)) {
 	for _, index := range m.app.state.maps {
 		v := fieldOf(m.state, index)

@@ -16,9 +16,9 @@ func (e panicError) Unwrap() error { return e.error }
 // TypedPanic returns the quoted value of the panic, and its stack.
 func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.value, e.found.stack }
 
-// TypedTrial does a dry run of the entry's command, and returns the value and the stack of its panic. The stack is nil
-// if there is no panic. Package rafttest calls it for state machines without a member, which would normally do the dry
-// run.
+// TypedTrial runs the command in e and rolls it back. If the command panics, TypedTrial returns the panic's value and
+// stack; otherwise the stack is nil. A real member makes this test before each proposal. Package rafttest calls
+// TypedTrial when it drives a state machine without a member.
 func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	c, command := m.lookUp(e.Data)
 	if command == nil || c.refusal != nil || !m.NeedsTrial(e.Data) {
@@ -27,7 +27,8 @@ func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.keyTimeLeft(&c, e.Time) > 0 {
-		return "", nil // a retry gets the first result, and the method is not called
+		// The command is a retry of one that was already applied. It won't run again, so it can't panic.
+		return "", nil
 	}
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// TypedSchema is for rafttest.Schema. It describes everything about the application that affects compatibility between
-// releases, as a value for each path: "state.Jobs.ID" is "uint64". A trailing "!" marks a field that is encoded in an
-// argument even when it is zero.
+// TypedSchema lists everything about the application that affects compatibility between releases, for rafttest.Schema.
+// For example, the key "state.Jobs.ID" may have the value "uint64". A value ends in "!" if arguments include the field
+// even when it is zero.
 func (m *machine) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
@@ -20,7 +20,9 @@ func (m *machine) TypedSchema() map[string]string {
 	if l.values["snapshots"] = "typed"; app.state.savesItself {
 		l.values["snapshots"] = "own"
 	}
-	if app.atomic { // omitted otherwise, so that existing schema files stay valid
+	// Write no "atomic" entry when the option is off, so that users' golden files from before the option existed still
+	// match.
+	if app.atomic {
 		l.values["atomic"] = "yes"
 	}
 	l.addType("state", app.state.goType)
@@ -48,7 +50,8 @@ func codecText(own *ownCodec) (text string) {
 	if own == nil {
 		return "MessagePack"
 	}
-	defer func() { _ = recover() }() // a codec may take only its own types
+	// Ignore a panic: a custom codec may accept only certain types, and not the sample struct below.
+	defer func() { _ = recover() }()
 	text = "own"
 	if sample, err := own.marshal(&struct{ A uint8 }{1}); err == nil {
 		text = fmt.Sprintf("own, which writes {A 1} as %q", sample)
@@ -56,20 +59,22 @@ func codecText(own *ownCodec) (text string) {
 	return text
 }
 
-// listing builds the result of TypedSchema.
+// listing collects the textual descriptions of an application's types that [machine.TypedSchema] returns.
 type listing struct {
 	values   map[string]string
 	ownCodec bool
 }
 
-// addType describes t under path. It skips a type that can't be stored, which only a state that saves itself may have.
+// addType adds a description of t and its fields to l, with path as the key. It skips a type that can't be encoded,
+// which is possible only for a state with its own Snapshot method.
 func (l listing) addType(path string, t reflect.Type) {
 	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec, Tables: true}); err == nil {
 		l.values[path] = l.typeText(path, compiled.Shape(t))
 	}
 }
 
-// typeText returns a type much as Go writes it, and adds the fields of its structs below path.
+// typeText formats s in Go-like syntax, such as "[]uint64". It also adds an entry to l for each struct field in s, with
+// the key path + "." + the field's name.
 func (l listing) typeText(path string, s *pack.Shape) string {
 	length := ""
 	if s.Array {

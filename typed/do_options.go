@@ -13,22 +13,23 @@ import (
 // DoOption is an option of [CommandOf.Do].
 type DoOption struct {
 	key string
-	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
+	// expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	expires int64
 	term    raft.Term
 	index   *raft.Index
 }
 
-// Key makes sure that a command is applied once, however often and on whatever member it is called
-// with that key. Each call gets an equal result or error, also after restarts, for as long as
-// [KeyLimits] say. With another command or argument, the key fails with [ErrKeyReused]: so don't
-// put the time or a random number into the argument anew for each retry, and see [Replaces].
+// Key sets an idempotency key. The command is applied only once, however often and on whichever member it is called
+// with that key. Every such call gets the same result or error, even after restarts, for the time set by [KeyLimits].
 //
-// A key is any string, such as one from crypto/rand.Text. An empty one is no key. All callers of a
-// group share its keys, so use service.Key for a key that a client has sent.
+// Using the key with another command or argument fails with [ErrKeyReused]. So a retry must not put a new timestamp or
+// random number into the argument. To retry across an upgrade that replaces the command, see [Replaces].
+//
+// A key is any string, such as one from crypto/rand.Text. The empty string means no key. All callers of a group share
+// one namespace of keys, so use service.Key for a key that a client has sent.
 func Key(key string) DoOption {
-	// A trailing colon suggests that the key was built as user + ":" + header, and that the header was missing. Only
-	// warn: the key may be intended, and without it the command's retries would be applied again.
+	// A trailing colon suggests a bug: the caller has built the key as user + ":" + header, and the HTTP header was
+	// missing. Warn, but still use the key. It may be intentional, and ignoring it would let retries be applied twice.
 	if strings.HasSuffix(key, ":") && !warnedOfKey.Swap(true) {
 		slog.Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
 			"without one then share that key, and only the first is applied: use service.Key")
@@ -56,8 +57,9 @@ func ExpiringKey(key string, expires time.Time) DoOption {
 	return o
 }
 
-// ExpectTerm rejects the command with raft.ErrTermChanged unless it is appended to the log in that
-// term, as node.ExpectTerm does. Use it for what a function of node.Node.WhileLeading has decided.
+// ExpectTerm rejects the command with raft.ErrTermChanged unless it is appended to the log in term t, as
+// node.ExpectTerm does. Use it in a node.Node.WhileLeading callback, so that a deposed leader's decisions are not
+// applied.
 func ExpectTerm(t raft.Term) DoOption { return DoOption{term: t} }
 
 // IndexTo makes Do store a log index in *index if it returns a result or [ErrRefused]. A query with
@@ -70,7 +72,7 @@ func ExpectTerm(t raft.Term) DoOption { return DoOption{term: t} }
 // After a retry with a [Key], the index is that of the retry.
 func IndexTo(index *raft.Index) DoOption { return DoOption{index: index} }
 
-// merged returns the options of a call as one. A later one replaces an earlier one of its kind.
+// merged combines opts into a single DoOption. If an option is given twice, the last value wins.
 func merged(opts []DoOption) (all DoOption) {
 	for _, o := range opts {
 		if o.key != "" {

@@ -13,15 +13,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Alarms and deliveries are duties: work that the leader does for the state. The remaining work is recorded in the
-// state, so a new leader needs no handover. A duty has a goroutine only while there is work, and sends nothing
-// otherwise, so its group can quiesce.
+// This file runs the leader's tasks (duties), such as firing alarms and sending events to consumers. The pending work
+// is recorded in the replicated state, so a new leader needs no handover. An idle task has no goroutine and sends no
+// messages, so its group can quiesce.
 
-// duty is one alarm or delivery of an application.
+// duty describes a task that only the leader runs: firing an [Alarm], sending a feed's events to a consumer, or
+// dropping old events.
 type duty struct {
-	name    string // for messages, such as `the alarm "expire"`
-	warning string // the kind of warning to raise when the duty is behind
-	// begin returns the step function for one term of leadership.
+	name string // for messages, such as `the alarm "expire"`
+	// warning is the kind of health warning to raise when the task is overdue.
+	warning string
+	// begin is called when the member becomes leader. It returns the function that the worker calls repeatedly during
+	// that term.
 	begin func(a *actor, w *worker) step
 }
 
@@ -33,12 +36,12 @@ const (
 	// untilChange is the idle time that a worker's step function returns if no work is scheduled. The worker then
 	// sleeps until the state changes.
 	untilChange = time.Duration(1<<63 - 1)
-	// settle is the minimum time between two checks that find no work. It limits a busy group to a hundred checks a
-	// second, instead of a check after each batch of commands.
+	// settle is the minimum time that an idle worker waits before it checks the state for work again. In a busy group,
+	// the worker would otherwise check after every batch of commands.
 	settle = 10 * time.Millisecond
 	// The pause after an error doubles from firstBackoff to maxBackoff.
 	firstBackoff, maxBackoff = 50 * time.Millisecond, 15 * time.Second
-	// tolerated is how far a duty may be behind before node.Node.Health warns.
+	// tolerated is how long an alarm or the sending of events may be overdue before node.Node.Health warns.
 	tolerated = time.Minute
 )
 
@@ -53,12 +56,15 @@ type worker struct {
 	// rest is the minimum pause after a call of step that found no work. Only the step function modifies it.
 	rest time.Duration
 
-	mu       sync.Mutex
-	running  bool
-	changed  bool        // the state has changed since the last step began
-	timer    *time.Timer // wakes the worker; nil until it is first needed
-	backlog  string      // describes the overdue work
-	since    time.Time   // when the duty fell behind; zero if it isn't
+	mu      sync.Mutex
+	running bool
+	// changed is true if the state may have changed since the worker last began to check it for work.
+	changed bool
+	timer   *time.Timer // wakes the worker; nil until it is first needed
+	// backlog describes the worker's overdue work, for the health warning.
+	backlog string
+	// since is when the worker fell behind with its work. It is zero while the worker keeps up.
+	since    time.Time
 	lastErr  error
 	loggedAt time.Time
 }
@@ -107,8 +113,8 @@ func (w *worker) guard(f func() error) (err error) {
 	return f()
 }
 
-// retire reports whether the goroutine may exit, because the state has not changed since the last step. If so, it sets
-// the timer for the next step.
+// retire reports whether the worker's goroutine may exit, which it may unless the state has changed since it last
+// checked for work. If so, retire sets a timer that restarts the goroutine when more work is due.
 func (w *worker) retire(idle time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -133,21 +139,22 @@ func (w *worker) stop() {
 	}
 }
 
-// behind records how long the duty has been behind, and a description of the overdue work.
+// behind records how long the worker's task has been overdue, and a description of the overdue work for the health
+// warning.
 func (w *worker) behind(by time.Duration, backlog string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.backlog, w.since = backlog, time.Now().Add(-by)
 }
 
-// caughtUp records that the duty has no overdue work.
+// caughtUp records that the worker has no overdue work, which clears its health warning.
 func (w *worker) caughtUp() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.backlog, w.since = "", time.Time{}
 }
 
-// note stores the result of a step, and logs failures at a limited rate.
+// note records the result of the worker's latest attempt, and logs failures at a limited rate.
 func (w *worker) note(err error) {
 	w.mu.Lock()
 	if w.lastErr = err; err != nil && w.since.IsZero() {
@@ -163,17 +170,18 @@ func (w *worker) note(err error) {
 	}
 }
 
-// trouble returns the text of a warning if the duty is behind, and otherwise "".
+// trouble returns the text of a health warning if the worker's task is overdue, and otherwise "".
 func (w *worker) trouble() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	final := errors.Is(w.lastErr, bridge.ErrFinal) // waiting can't fix a panic, so warn at once
+	// Warn at once about an error that retries can't fix, such as a command that panics.
+	final := errors.Is(w.lastErr, bridge.ErrFinal)
 	if w.since.IsZero() || time.Since(w.since) < tolerated && !final {
 		return ""
 	}
 	backlog := w.backlog
-	// If the group rejects the worker's command, say so in the warning. The usual text in w.backlog would mislead,
-	// because it assumes that the command is accepted.
+	// If the work is overdue because the group rejects the worker's command, name that cause in the warning. The
+	// default text would give misleading advice.
 	if errors.Is(w.lastErr, raft.ErrVersion) {
 		backlog = "the group does not accept its command yet; finish the upgrade"
 	} else if final {
@@ -187,8 +195,8 @@ func (w *worker) trouble() string {
 	return text
 }
 
-// apply proposes a command for an alarm or a feed, and waits until it is applied. The command is rejected if the term
-// is no longer the worker's.
+// apply proposes a command for an alarm or a feed, and waits until it is applied. The command is rejected if the Raft
+// term has changed since w was started.
 func apply[A any](ctx context.Context, w *worker, c *CommandOf[A, struct{}], arg A) error {
 	done, err := w.member.Pace(ctx)
 	if err != nil {

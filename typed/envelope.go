@@ -51,11 +51,11 @@ type envelope struct {
 	limits limits
 	arg    []byte
 
-	// refusal is the encoded failure of a command that failed in the dry run before its proposal, and is otherwise nil.
-	// Members that apply such an entry return this reply without calling the command's method.
+	// refusal is an encoded error reply, or nil. A member test-runs an [Atomic] command before proposing it, and sets
+	// refusal if that run fails. Applying the entry then returns this reply without running the command again.
 	refusal []byte
 
-	// expires is the expiry of the key in Unix milliseconds, or 0 if it has none.
+	// expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	expires int64
 	// expiryOmitted says that the caller's key has an expiry, but that the command omits it because older members could
 	// not decode it.
@@ -88,8 +88,8 @@ func (c *envelope) append(b []byte) []byte {
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
 		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
 	b = binary.AppendUvarint(b, c.since)
-	// Encode expiryOmitted by padding the varint above. Older members accept a padded varint, but would reject a new
-	// flag.
+	// Signal expiryOmitted by adding a redundant zero byte to the varint that was just written. Older members decode
+	// the same number either way, whereas they would reject a new flag bit.
 	if c.expiryOmitted {
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)

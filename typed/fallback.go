@@ -66,7 +66,6 @@ type fallback struct {
 	send func(ctx context.Context, to Target, arg any, o DoOption, result any) (sent bool, err error)
 }
 
-// setFallback gives a command its fallback, which may be nil.
 func (m *method) setFallback(f *fallback) error {
 	if f != nil && (f.argType != m.args.goType || f.resultType != m.results.goType) {
 		return fmt.Errorf("the functions of Fallback take a %v and return a %v, but the command takes a %v and returns a %v",
@@ -85,11 +84,13 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	if m.fallback == nil || !isTooEarly(err) {
 		return err
 	}
-	// Fall back only if the group's version is really too low. ErrVersion can also mean that a member lacks a new field
-	// of the argument, and the fallback would drop that field. To tell the cases apart, send an empty command that
-	// needs the same version. It is rejected, and not appended, while the version is too low.
+	// ErrVersion has two possible causes: the group's version is too low, or a member does not know a new field of the
+	// argument. Fall back only in the first case, because the old command would drop the new field. To find the cause,
+	// send a no-op that requires the same version as the command.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
-		return m.do(ctx, to, arg, o, result) // the version may have risen just now
+		// The group's version is high enough. It may have risen only after the first attempt, so send the new command
+		// once more.
+		return m.do(ctx, to, arg, o, result)
 	} else if !isTooEarly(probe) {
 		return err
 	}

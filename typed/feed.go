@@ -20,18 +20,19 @@ import (
 // and follow from the [Log.End] that comes with it.
 var ErrCursor = errors.New("the feed can't continue from this cursor")
 
-// Event is what a command has given to [Log.Append].
+// Event is an event that a command has added with [Log.Append], as readers of a [Feed] receive it.
 type Event[T any] struct {
 	// Cursor is the place just after the event. An event that is sent again has the same cursor.
 	Cursor Cursor    `json:"cursor"`
 	Time   time.Time `json:"time"` // the time of the command's entry
 	Key    string    `json:"key"`
 	Value  T         `json:"value"`
-	// History identifies the group's timeline when the event was sent. It is the same on all members, through
-	// elections, restarts and moves. It changes when the group may have lost or repeated a part of its past: after a
-	// restore, an import or a forced recovery, and when a name gets a new group. Events that were sent with an earlier
-	// History may then be undone, and their commands and alarms may run again, with new cursors. Compare it only for
-	// equality.
+	// History identifies the group's timeline at the time when the event was sent. Compare it only for equality. It is
+	// the same on all members, and survives elections, restarts and moves of replicas.
+	//
+	// It changes when the group may have lost or repeated entries: after a restore, an import or a forced recovery, and
+	// when the group is recreated under the same name. The commands and alarms behind earlier events may then have been
+	// undone, and may run again. Their events then get new cursors.
 	History string `json:"history,omitempty" codec:"-"`
 }
 
@@ -64,9 +65,9 @@ type feed struct {
 //
 //	var news = typed.Feed(app, "news", func(s *Store) *typed.Log[Change] { return &s.News })
 //
-// The name must never change. Events may be read long after they were written, so T may change only
-// as the state may. The options are those of the [Command] by which the leader drops old events,
-// and notes the progress of deliveries.
+// The name must never change. Events may be read long after they were written, so changes to T must follow the same
+// compatibility rules as changes to the state. Feed registers an internal [Command] that drops old events and records
+// which were delivered, and opts apply to that command.
 //
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].
@@ -80,8 +81,8 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
 	}) {
-		// The Log stores the progress of deliveries, and a feed removes those that it does not know. So two feeds
-		// on one Log would remove each other's progress.
+		// Two feeds can't share a Log. The Log stores each consumer's progress, and each feed would delete the progress
+		// of the other feed's consumers as obsolete.
 		err = errors.New("another feed has this Log; one feed serves all readers and deliveries")
 	}
 	if err != nil {
@@ -93,12 +94,14 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		r.apply(f.log(s))
 		return struct{}{}, nil
 	}, opts...)
-	// The query only provides the poll's name and types. [actor.Poll] answers it.
+	// Register a placeholder query, which gives the feed readers' requests a name and types. [actor.Poll] answers those
+	// requests, so this function is not used.
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
 	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil) // can't fail for our own type
-	_ = app.add(func() {                                        // can't fail: Query has checked that the app is not sealed
+	// app.add fails only once a state machine exists, and then the call of Query above would already have panicked.
+	_ = app.add(func() {
 		query.method.feed = len(app.feeds) + 1
 		app.feeds = append(app.feeds, f)
 	})
@@ -114,13 +117,13 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 //		cursor = batch.Cursor
 //	}
 //
-// A batch never ends between two events of one command. The first batch comes at once, and while nothing happens
-// another one every few seconds. Those have no events, and keep the cursor from falling behind. A reader that waits
-// costs nothing to commands with other keys, and lets the group sleep.
+// The events of one command are never split across batches. The first batch comes at once. While no event matches, an
+// empty batch comes every few seconds to keep the cursor current. A waiting reader does not slow down commands that
+// append other keys, and does not keep the group from quiescing.
 //
-// An error is the last element. [ErrCursor] means that events would be missing. After any other
-// error, such as that the member has been cut off for about ten election timeouts, follow from the
-// last cursor on another member.
+// An error ends the iteration. [ErrCursor] means that events would be missing. After any other error, call Follow on
+// another member with the last cursor. For example, Follow fails if the member has been cut off for about ten election
+// timeouts.
 func (f *FeedOf[T]) Follow(
 	ctx context.Context, to Target, prefix string, after Cursor,
 ) iter.Seq2[Batch[T], error] {
@@ -141,7 +144,8 @@ func (f *FeedOf[T]) Follow(
 	}
 }
 
-// askForWholeCommands polls until an answer ends between two commands.
+// askForWholeCommands polls for events. If the size limit cuts the answer off among the events of one command, it polls
+// for the rest and joins the answers.
 func (f *FeedOf[T]) askForWholeCommands(ctx context.Context, to Target, p poll) (pollAnswer, error) {
 	answer, err := f.ask(ctx, to, &p)
 	for err == nil && answer.Partial {
@@ -191,22 +195,23 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T],
 	return events, nil
 }
 
-// Deliver has the leader of each group pass the feed's events to send: in order, and at least once. One call has all
-// events of a command. Call Deliver before the first member starts, in the same way in all processes. The name tells
-// the deliveries of a feed apart; a new one begins with the oldest event that is left.
+// Deliver registers a consumer of the feed. The leader of each group calls the send function with the feed's events, in
+// order and at least once. The events of one command are never split across calls. The name identifies the consumer,
+// and a new name starts at the oldest retained event. Call Deliver before the first member starts, in the same way in
+// all processes.
 //
-// After an error or a panic, send gets those events again, fewer commands at a time and after a pause that grows to 15
-// seconds. Its context ends after a minute, or when the member no longer leads. Events are also repeated after an
-// election, and a former leader's last call may arrive late. Such a repeat has the same [Event].Cursor.
+// If the function fails or panics, it is retried with smaller batches, and with a backoff of up to 15 seconds. Its
+// context is canceled after a minute, or when the member loses leadership. Events may also be repeated after an
+// election, and a former leader's last call may arrive late. A repeated event has the same [Event].Cursor.
 //
-// After a restore, an alarm rings again and a client may repeat a command, and their events have new cursors. The
-// receiver learns of the restore from [Event].History. For an effect that must happen once, such as a payment, put an
-// id from the state into the event, and let the receiver skip the ids that it has seen.
+// After a backup is restored, alarms may fire again and clients may repeat commands. The resulting events have new
+// cursors, and a new [Event].History reveals the restore. For an effect that must happen only once, such as a payment,
+// put an ID from the state into the event, and let the receiver skip IDs that it has seen.
 //
-// No event is dropped before it is delivered, and deleting a group waits for its events. When an event has waited for a
-// minute, node.Node.Health warns. When eight times the limit of the [Log] is waiting, the group refuses the commands
-// that append to it with [raft.ErrBusy], until send succeeds or [Log.SetLimit] makes room. To give events up instead,
-// let send return nil for those that are too old.
+// No event is dropped before it is delivered, and deleting a group waits for its events. node.Node.Health warns when an
+// event has waited for a minute. When undelivered events reach eight times the size limit of the [Log], commands that
+// append to it fail with [raft.ErrBusy], until events are delivered or [Log.SetLimit] raises the limit. To discard old
+// events instead, return nil without sending them.
 //
 // Deliver panics if the name is taken, or if a member has started. In a test, use [FeedOf.WithDelivery].
 func (f *FeedOf[T]) Deliver(
@@ -217,12 +222,13 @@ func (f *FeedOf[T]) Deliver(
 	}
 }
 
-// WithDelivery returns a function like newMachine whose machines have a delivery of their own, in place of the one with
-// that name that [FeedOf.Deliver] may have registered. So each test of a shared application can have its own receiver:
+// WithDelivery wraps newMachine so that the state machines that it creates pass the feed's events to the send function.
+// This overrides any consumer of the same name from [FeedOf.Deliver], for those state machines only. So tests that
+// share an application can each have their own receiver:
 //
 //	g := rafttest.New(t, 3, changes.WithDelivery(app.NewMachine, "webhook", send))
 //
-// The function panics if newMachine returns a machine of another application.
+// The returned function panics if newMachine returns a state machine of another application.
 func (f *FeedOf[T]) WithDelivery(
 	newMachine func() fsm.StateMachine, name string, send func(ctx context.Context, group string, events []Event[T]) error,
 ) func() fsm.StateMachine {

@@ -11,35 +11,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrUndelivered means that a group was not deleted, because events of a [Feed] wait for a delivery, or because the
-// group could not say whether any do. Repair the receiver and delete the group again, or discard the events as the
-// text of the error says.
+// ErrUndelivered means that a group was not deleted, because it has events that [FeedOf.Deliver] has not sent yet, or
+// because that could not be checked. Repair the receiver of the events and delete the group again, or follow the error
+// message to discard them.
 var ErrUndelivered = bridge.ErrUndelivered
 
 // backlog is what a member knows about the undelivered events of one feed. It decides only which commands the leader
 // admits to the log, so members need not agree on it.
 type backlog struct {
-	// waiting counts the undelivered events, each once for every delivery that has yet to send it.
+	// waiting counts the undelivered events. An event counts once for each consumer that has yet to receive it.
 	waiting atomic.Uint64
-	// full is the error with which the leader rejects commands that append events, while a delivery has too many unsent
-	// events. It is nil otherwise.
+	// full is non-nil while too many events are waiting for some consumer. The leader then rejects commands that append
+	// events with this error.
 	full atomic.Pointer[error]
-	// appenders is the set of commands (*method) that this member has seen append to the feed. A full backlog refuses
-	// only these commands, so a command that only raises the limit is still accepted. The set is empty after a restart,
-	// so each appending command may be accepted once more.
+	// appenders is the set of commands (*method) that this member has seen append events to the feed. While too many
+	// events are undelivered, the leader rejects only these commands. So a command that just calls [Log.SetLimit] still
+	// works. The set is not persisted, so each command may get through once more after a restart.
 	appenders sync.Map
 }
 
-// lackedDeliveries describes the deliveries that a state has recorded, and that this member's program does not have.
-// Either an upgrade that adds them has not reached this member, or they were removed. The member can't tell which.
+// lackedDeliveries describes event consumers whose progress is recorded in the state, but which this program has not
+// registered with [FeedOf.Deliver]. The member can't tell whether a newer release has added them, or its own release
+// has removed them.
 type lackedDeliveries struct {
-	// names lists the deliveries that have undelivered events.
+	// names lists the unregistered consumers for which events are still waiting.
 	names   []string
 	waiting uint64
 }
 
-// add collects in d the deliveries whose progress is stored in l, but that this program has not registered. known lists
-// the registered deliveries. add returns d, and allocates a nil d only if there is something to collect.
+// add extends d with the consumers that are recorded in l, but missing from known, the list that this program has
+// registered. Like append, it accepts a nil d and returns the result.
 func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(known, p.name) >= 0 {
@@ -55,7 +56,8 @@ func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveri
 	return d
 }
 
-// noteAppends records whether the command that was just applied has appended to a feed; see backlog.appenders.
+// noteAppends remembers which feeds the command that was just applied has appended events to. The leader rejects
+// further calls of that command while such a feed has too many undelivered events.
 func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	for i, f := range a.feeds {
 		if len(f.deliveries) == 0 {
@@ -100,8 +102,8 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs is a warning for the operator of a group that was restored from a backup with its side effects suspended.
-// It explains why [Release] is a dangerous way to get rid of undelivered events.
+// releaseActs is part of the error messages about undelivered events in a restored group whose side effects are
+// suspended. It warns the operator that resuming them with [Release] may repeat the original group's side effects.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
@@ -165,7 +167,8 @@ func (m *machine) AwaitDeliveries(ctx context.Context, discard string) (waiting 
 	}
 }
 
-// explainWaiting says why events keep a group from being deleted, and what to do.
+// explainWaiting returns the message for an operator whose attempt to delete the group is blocked by undelivered
+// events. The argument discard is the advice on how to delete the group anyway.
 func (m *machine) explainWaiting(events uint64, discard string) string {
 	switch lacked := m.lacked.Load(); {
 	case m.Held():

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// sender is the function of [FeedOf.Deliver].
+// sender is the non-generic form of the callback that the user passes to [FeedOf.Deliver]. It takes the events still
+// encoded.
 type sender func(ctx context.Context, group, history string, events []Event[[]byte]) error
 
-// destination is a delivery as the program has registered it.
+// destination is a consumer of a feed's events: the name and the callback that were passed to [FeedOf.Deliver].
 type destination struct {
 	name string
 	send sender
@@ -21,20 +22,25 @@ func indexOfDelivery(all []destination, name string) int {
 	return slices.IndexFunc(all, func(d destination) bool { return d.name == name })
 }
 
-// sendTimeout limits one call of a sender, whose connection may hang forever.
+// sendTimeout limits one call of the user's [FeedOf.Deliver] callback, which could otherwise hang forever on a dead
+// connection.
 const sendTimeout = time.Minute
 
-// sendGrace is how long a member that stops waits for a sender that ignores its context.
+// sendGrace is how long a member waits for a user's callback to return after canceling its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the command with which the leader records how far each delivery has sent a feed's events. Applying it also
-// drops old events. It lists even the deliveries that have sent nothing yet, so that their events are kept.
+// receipt is the command with which the leader records how many of a feed's events it has sent to each consumer
+// registered with [FeedOf.Deliver]. Applying it also drops old events. It lists even consumers that have received
+// nothing yet, so that events are kept for them.
 //
-// The leader proposes no receipt until the feed has an event. So adding an unused feed can't stop an older member that
-// does not know this command.
+// The leader does not propose this command until the feed has an event. So adding an unused feed is safe even if older
+// members don't know the command.
 type receipt struct {
-	Deliveries map[string]Cursor // how far each delivery has sent; empty if unchanged
-	Ended      []string          // deliveries that the program no longer has
+	// Deliveries maps each consumer's name to the cursor of the last event sent to it. An empty cursor leaves the
+	// recorded progress unchanged.
+	Deliveries map[string]Cursor
+	// Ended names the consumers to forget, because the leader's program no longer registers them.
+	Ended []string
 }
 
 func (f *feed) newReceipt() receipt {
@@ -69,7 +75,8 @@ func (f *feed) addDelivery(d destination) error {
 	return err
 }
 
-// setDelivery adds or replaces a delivery of this machine alone. Call it before a member uses the machine.
+// setDelivery adds or replaces a consumer of a feed in this state machine, without affecting the application's other
+// state machines. Call it before the member starts.
 func (a *actor) setDelivery(feed int, d destination) {
 	f := *a.feeds[feed]
 	f.deliveries = slices.Clone(f.deliveries)
@@ -82,7 +89,8 @@ func (a *actor) setDelivery(feed int, d destination) {
 	a.feeds[feed] = &f
 }
 
-// duties returns the duty that trims the feed's log, and one duty for each delivery.
+// duties returns the tasks that the leader runs for the feed: one that drops old events, and one for each consumer
+// registered with [FeedOf.Deliver].
 func (f *feed) duties() []duty {
 	all := []duty{f.cleaning()}
 	for _, to := range f.deliveries {
@@ -96,15 +104,15 @@ func (f *feed) duties() []duty {
 	return all
 }
 
-// delivery runs a [FeedOf.Deliver] on a leader.
+// delivery is the leader's task that sends a feed's events to one consumer registered with [FeedOf.Deliver].
 type delivery struct {
 	actor  *actor
 	worker *worker
 	feed   *feed
 	destination
 
-	// current is true once a linearizable read has ensured that the state includes the delivery progress recorded by
-	// earlier leaders.
+	// current is true once this leader has done a linearizable read. Until then, its state may not show which events
+	// earlier leaders have already sent.
 	current bool
 	most    int // maximum number of events in one call of send
 	// owed is the command that records the last sent batch as delivered. It is nil once that command has been applied.
@@ -126,7 +134,7 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
 		if d.actor.Held() {
-			// Send nothing. Since this step began, a backup was restored that suspends deliveries.
+			// Send nothing: a backup has just been restored with its side effects suspended.
 			return
 		}
 		l := d.feed.log(s)
@@ -145,8 +153,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		d.current = err == nil
 		return 0, err
 	}
-	// Halve the batch in advance, in case send fails or panics. With smaller batches, a sender that often fails in the
-	// middle of a batch still makes progress.
+	// Adapt the batch size: double it after a successful send, and halve it after a failure. With smaller batches, a
+	// consumer that often fails midway still makes progress.
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
 	if err := d.call(ctx, history, events); err != nil {
@@ -179,7 +187,7 @@ func (d *delivery) call(term context.Context, history string, events []Event[[]b
 	}
 }
 
-// report tells the worker how far the delivery is behind.
+// report records the number and the age of the events not yet sent to this consumer, for the health warning.
 func (d *delivery) report(l *eventLog, p progress) {
 	waiting := l.after(p.count)
 	if len(waiting) == 0 {
@@ -196,8 +204,8 @@ func (d *delivery) report(l *eventLog, p progress) {
 		oldest.Format(time.RFC3339), 100*share))
 }
 
-// cleaning returns the leader's task that drops the feed's old events and updates its list of deliveries. The task
-// proposes a [receipt] command whenever [eventLog.needsCleaning] reports work.
+// cleaning returns the leader's task that drops the feed's old events, and keeps the state's list of consumers up to
+// date. The task makes these changes by proposing a command.
 func (f *feed) cleaning() duty {
 	begin := func(a *actor, w *worker) step {
 		return func(ctx context.Context) (time.Duration, error) {
@@ -223,11 +231,13 @@ func (f *feed) cleaning() duty {
 	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
 }
 
-// needsCleaning reports in due whether the leader should propose a command to drop old events, or to update the
-// deliveries recorded in the log. ended lists the deliveries to remove.
+// needsCleaning reports whether the leader should propose a command that drops old events, or updates the log's list of
+// consumers. The argument lists the consumers that this program has registered. The first result names the consumers to
+// remove.
 //
-// The next leader may run a program with other deliveries. So this program's deliveries are recorded as soon as the log
-// has an event, and a delivery unknown to this program is removed only when its backlog is full.
+// During an upgrade, successive leaders may have different consumers, and none should lose events. So a consumer is
+// added as soon as the log has an event. An unregistered consumer is removed only when its undelivered events reach the
+// size limit.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

@@ -22,18 +22,18 @@ type poll struct {
 	Wait   bool // block until there is an event, or the replica has confirmed that it is up to date
 }
 
-// polled is the declared result type of the query that polls a feed. It must not change, for two reasons. It appears in
-// the files that rafttest.Schema writes for users, and replicas on release 7 of this library accept the query only with
-// this result type.
+// polled is the result type with which a feed's polling query is registered. Don't change it: users have it in their
+// golden files from rafttest.Schema, and replicas on release 7 of this library would reject the query.
 type polled Batch[[]byte]
 
-// pollAnswer is a replica's answer to a [poll] for events. Callers on release 7 of this library decode it as the older
-// type [polled], and ignore History and Partial.
+// pollAnswer is a replica's response to a feed reader's request for events. It must stay decodable as [polled], the
+// type that release 7 of this library expects, which lacks the fields History and Partial.
 type pollAnswer struct {
 	Events  []Event[[]byte]
 	Cursor  Cursor
 	History string
-	// Partial means that the events end inside a command, so the reader must poll again to complete its batch.
+	// Partial is true if the size limit has cut the answer off among the events of one command. The reader must poll
+	// again for the rest.
 	Partial bool
 }
 
@@ -45,8 +45,9 @@ const (
 	maxAnswerBytes = 4 << 20
 )
 
-// read returns the events of whole commands after a position of the log, and the position to continue from. The
-// argument most limits the number of events, unless a single command has appended more.
+// read returns a batch of the events after p whose keys start with prefix, and the position to continue from. It never
+// splits the events of one command. The last argument is the maximum number of events, which only a batch from a single
+// command may exceed.
 func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], position) {
 	var batch []Event[[]byte]
 	events, bytes := l.after(p.count), 0
@@ -104,7 +105,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		return pollAnswer{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
 	}
 	readers := &a.readers[feed]
-	for current := false; ; { // current is true once the member has caught up during this poll
+	// The variable current becomes true once this call has waited for the member to catch up with the leader.
+	for current := false; ; {
 		var events []Event[[]byte]
 		var history string
 		var gap error
@@ -126,7 +128,9 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			return pollAnswer{}, err
 		case gap != nil && current:
 			return pollAnswer{}, gap
-		case gap != nil || !valid: // this member may lag behind the one that issued the cursor
+		// The cursor is empty, or is not in this member's event log. This member may just be lagging, so catch up and
+		// try again.
+		case gap != nil || !valid:
 			err, current = a.catchUp(ctx), true
 		case waiting == nil:
 			return newAnswer(events, at, history), nil
@@ -175,26 +179,31 @@ func (a *actor) await(ctx context.Context, r *readers, w *waiting) (position, bo
 	return r.remove(w)
 }
 
-// readers holds the polls that wait for events of one feed on one member. A command looks up its keys among their
-// prefixes, so its cost does not grow with the number of readers of other keys.
+// readers tracks the long polls that wait for a feed's events on this member. They are indexed by the key prefix that
+// they wait for, so a new event costs nothing for readers of other keys.
 type readers struct {
 	mu       sync.Mutex
 	byPrefix map[string]*waiting
-	lengths  map[int]int // how many prefixes have each length
-	// at is the log position up to which no event has matched the prefix of any waiting reader.
+	// lengths counts the keys of byPrefix by their length. To match an event's key, only its prefixes of these lengths
+	// need to be looked up.
+	lengths map[int]int
+	// at is how far the event log has been scanned for the waiting readers. No new event up to this position matches
+	// their key prefixes.
 	at position
 }
 
-// waiting represents all readers that wait for one prefix.
+// waiting is shared by all feed readers that wait for events with the same key prefix.
 type waiting struct {
 	prefix string
 	count  int
 	woken  chan struct{}
-	// at is the log position up to which no event has matched the prefix. It is valid once woken is closed.
+	// at is the position in the event log from which the woken readers continue. No new event before it matches their
+	// key prefix. It is valid once the woken channel is closed.
 	at position
 }
 
-// add adds a reader that has reached the end of the log. The caller holds the machine's lock.
+// add registers a feed reader that has read all events, and now waits for an event whose key starts with prefix. The
+// caller holds the machine's lock.
 func (r *readers) add(prefix string, end position) *waiting {
 	r.mu.Lock()
 	defer r.mu.Unlock()

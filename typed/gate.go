@@ -17,21 +17,25 @@ import (
 // (the gate), so that no command enters the log that would stop a member. The core replicates the schemas, and this
 // file builds and interprets them.
 
-// maxSchemaBytes is the core's limit on a schema. That is enough for about a thousand fields.
+// maxSchemaBytes is the size limit that the Raft core imposes on a member's description of its types. That is enough
+// for about a thousand fields.
 const maxSchemaBytes = 6000
 
 // schema is a decoded [raft.Schema]. It describes the commands and types that a member's program can decode.
 type schema struct {
-	data  string
-	flags byte // the flags of the program's snapshots
-	// outline has the argument type of each command under its name, the state's type under "", and each feed's event
-	// type under eventsName.
+	data string
+	// flags says how the member encodes snapshots. It may contain flagOwnCodec and flagOwnSnapshot.
+	flags byte
+	// outline maps names to types. A command's name maps to its argument type, "" to the state's type, and
+	// eventsName(feed) to the feed's event type.
 	outline *pack.Outline
 }
 
-// schemas holds an application's own schema, and caches the decoded schemas of other programs.
+// schemas holds the descriptions of which commands and types each member can decode: this program's own, and a cache of
+// those that other members have published.
 type schemas struct {
-	own *schema // set when the application is sealed
+	// own describes this program's commands and types. It is set when the first state machine is created.
+	own *schema
 
 	mu sync.Mutex
 	// others caches the decoded schemas of other programs, keyed by their encoding. The value is nil for a schema that
@@ -98,7 +102,8 @@ func (all *schemas) find(data string) *schema {
 	return s
 }
 
-// Gate returns the machine's schema, and the check that the leader runs on each command. See [bridge.GateOf].
+// Gate returns a description (schema) of the commands that this program can decode, and a function with which the
+// leader checks a new command against each member's schema. See [bridge.GateOf].
 func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 	m.id = id
 	all := &m.app.schemas
@@ -121,15 +126,16 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			// The group accepts expiring idempotency keys, but this schema's member can't decode them. That member was
-			// downgraded, and has only just reported its schema.
+			// The member being checked is too old to decode an idempotency key with an expiry, although the group
+			// already accepts such keys. This happens just after that member was downgraded.
 			return errNoExpiry
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}
-		// Accept the command unchecked if the schema is too new to decode, or if the command needs a higher version
-		// than the group has. In the second case no member runs the command: every release answers with replyEarly.
+		// Skip the remaining checks in two cases. If s is nil, the member's schema is in a newer format that this
+		// program can't read. If the command needs a higher version than the group has, it is harmless: every member
+		// returns an error without running it.
 		if s == nil || c.since > uint64(version) {
 			return nil
 		}
@@ -147,7 +153,8 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 		return fmt.Errorf("there is no command %.255q", c.name)
 	}
 	if isControl(c.name) {
-		return nil // control commands don't use the codec
+		// The library's built-in commands don't use the application's codec, so there is nothing more to check.
+		return nil
 	}
 	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
 		return errOtherCodec
@@ -155,8 +162,8 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:
 		err = s.outline.Check(c.name, c.arg)
-	// This member lacks the command or its codec, so it can't check the argument. It rejects the command anyway when it
-	// checks it against its own schema.
+	// Skip the check, because this member lacks the command or the custom codec, and can't decode the argument. The
+	// command is still rejected, by the call of checkCommand for this member's own schema.
 	case own == nil || r.codec == nil:
 	case s == r.schemas.own:
 		err = own.args.checkForeign(nil, c.name, c.arg)

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// The schema that a member publishes describes a Log field of the state only as opaque bytes. So the schema lists the
-// event type of each feed separately. This file uses those types to give events the same compatibility checks as the
-// rest of the state.
+// This file checks that other members can decode the events in the state. Each member publishes a schema that describes
+// its types, but a [Log] field appears there only as opaque bytes. So the schema lists each feed's event type
+// separately.
 
 // eventsName returns the name under which a schema has the type of a feed's events.
 func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
@@ -41,8 +41,8 @@ func (s *schema) checkEvents(all []feedEvents) error {
 	return nil
 }
 
-// checkKeeps returns an error if the program with schema s would lose data that the program with schema earlier may
-// have stored.
+// checkKeeps returns an error if s can't represent all data that an earlier release may have stored, because a field of
+// the state or of an event was removed, or its type has changed.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")
@@ -56,7 +56,7 @@ func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	return nil
 }
 
-// check returns an error unless every event fits the type that has this name in an outline.
+// check returns an error unless every event in l could be decoded into the named type in o.
 func (l *eventLog) check(o *pack.Outline, name []byte) error {
 	var value []byte
 	for i := range l.events {

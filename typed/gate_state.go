@@ -12,11 +12,13 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file makes it safe to downgrade a member that was upgraded before the others (a canary). The canary's state type
-// may lack a field, or have a field that the older program can't read. The canary takes no snapshot of such an
-// incompatible state. So after a downgrade, the older program can restore its last snapshot, and replay the log.
+// This file makes it safe to roll back a canary, a member that was upgraded before the others. The new release may have
+// dropped a field of the state, or may store a field that the old release can't read. In either case the canary refuses
+// to take snapshots. Its last snapshot therefore stays usable by the old release, which can restore it and replay the
+// log.
 
-// otherPrograms lists the members of a group whose schemas differ from this member's. It is immutable.
+// otherPrograms lists the members that run a release of the application with other commands or types than this
+// member's. It is immutable.
 type otherPrograms struct {
 	list   []otherProgram
 	voters int // number of voters in the whole group
@@ -27,11 +29,13 @@ type otherProgram struct {
 	*schema
 	members []raft.PeerID
 	voters  int
-	earlier bool // this program was in the group before this member's program
+	// earlier is true if this release of the application appeared in the group before the release that the local member
+	// runs.
+	earlier bool
 }
 
-// otherPrograms returns the members in conf whose schemas differ from this member's, grouped by schema. The result is
-// empty if self is "", which means that no member runs the state machine.
+// otherPrograms finds the members in conf whose application has other commands or types than this member's, and groups
+// them by schema. self is this member's ID. If it is empty, as in a test without a member, so is the result.
 func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
 	if self == "" {
 		return otherPrograms{}
@@ -55,10 +59,11 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 	return others
 }
 
-// checkSaved returns an error if no snapshot or digest of the state may be written, because at least half of the voters
-// run older programs that are incompatible with the state. A smaller minority does not prevent snapshots, or one lost
-// member could keep the others from compacting their logs. Newer programs are ignored, so that the first upgraded
-// member blocks nobody.
+// checkSaved returns an error if at least half of the voters run older releases of the application that are
+// incompatible with the state. No snapshot or digest may then be written.
+//
+// Fewer such voters don't prevent a snapshot, because one dead member could then block log compaction forever. Newer
+// releases are not checked, so that upgrading the first member does not block the others.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
@@ -70,8 +75,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 		if err == nil {
 			err = p.checkEvents(events)
 		}
-		// Refuse a digest if even one older member can't represent this state. That member's digest would differ, so it
-		// would seem to have diverged.
+		// Refuse to hash the state if even one older member could not decode it. That member would compute a different
+		// hash, and be wrongly reported as diverged.
 		incomparable := digest && err != nil && encoded.draft != nil
 		if err == nil {
 			err = o.own.checkKeeps(p.schema, events)

@@ -13,11 +13,11 @@ import (
 // is part of the replicated state: it is a flag in the header of the backup, and of every later snapshot. The command
 // that [Release] sends clears the flag.
 
-// Release resumes the side effects of a group that was restored from a backup on hold: its alarms ring, its events are
-// delivered, and its background work starts. Everything that has become due since the backup happens at once.
+// Release resumes the side effects of a group that is on hold: its alarms fire, its events are delivered, and its
+// background work starts. Everything that has become due since the backup happens at once.
 //
-// A group is on hold if its backup was imported or restored with raftctl's flag --hold, or through snapshot.HoldExport.
-// Release changes nothing in any other group, so it is always safe to call again.
+// A group is on hold if it comes from a backup that was imported or restored with raftctl's flag --hold, or through
+// snapshot.HoldExport. Release changes nothing in any other group, so it is always safe to call again.
 func Release(ctx context.Context, to Target) error {
 	r, err := to.Apply(ctx, []byte(bridge.Release))
 	if r.Value == errEnded {
@@ -37,9 +37,9 @@ func (m *machine) setHeld(held bool) {
 	}
 }
 
-// skipHeldAlarm returns an empty result and true if c is an alarm's command while side effects are suspended (held).
-// The leader proposes no alarms during a hold. But an alarm proposed earlier may be applied after the restore that
-// began the hold.
+// skipHeldAlarm turns an alarm's command into a no-op while the group's side effects are suspended, and reports whether
+// it did. The leader proposes no alarms during that time. But an alarm that was already in flight may be applied after
+// the restore that suspended them.
 func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false
@@ -52,8 +52,8 @@ func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	return nil, false
 }
 
-// unlessHeld wraps next so that it does nothing while the group's side effects are suspended. [Release] counts as a
-// state change, and so wakes the worker again.
+// unlessHeld wraps one of the leader's tasks so that it does nothing while the group's side effects are suspended. The
+// task runs again when [Release] is applied, because every applied command wakes it.
 func (a *actor) unlessHeld(w *worker, next step) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		if a.Held() {

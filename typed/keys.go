@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// limits are those of [KeyLimits].
+// limits holds the limits on idempotency keys that [KeyLimits] sets.
 type limits struct {
 	keep        uint64 // how long a key is kept, in milliseconds
 	keys        uint64
@@ -25,17 +25,17 @@ func (l limits) orDefault() limits {
 
 func (l limits) keepFor() time.Duration { return time.Duration(l.keep) * time.Millisecond }
 
-// keyTable remembers the commands that were applied with a key.
+// keyTable stores the idempotency keys of applied commands with their replies, so that a retry is not applied again.
 //
-// Invariant: its set of keys depends only on the log, and never on the program's own limits or on replies. Two releases
-// may word an error differently, and must still agree on which commands are applied.
+// Invariant: the set of keys depends only on the log. It must not depend on local settings or on the replies, whose
+// wording may differ between releases. Otherwise members would disagree on which commands are retries.
 type keyTable struct {
 	keyList
 	// numbers maps each key to the sequence number of its record. It may still have some expired keys.
 	numbers map[hash]uint64
 	// first is the sequence number of records[0], the oldest unexpired key.
 	first uint64
-	// indexed holds the expired records whose keys may still be in the map numbers, followed by all unexpired records.
+	// indexed is t.records, preceded by the expired records whose keys have yet to be deleted from t.numbers.
 	indexed      []keyRecord
 	replyBytes   uint64
 	droppedBytes uint64 // size of the dropped replies that the backing array of replies still references
@@ -44,9 +44,13 @@ type keyTable struct {
 // keyList is the part of a [keyTable] that is saved. Its slices only grow at the end and shrink at
 // the start, so a copy of it is a snapshot.
 type keyList struct {
-	keep    uint64      // the lifetime of keys in milliseconds, from the last command with a key
+	// keep is how long an idempotency key is remembered, in milliseconds. For keys without their own expiry, it is the
+	// [KeyLimits] setting in the last command that had a key.
+	keep    uint64
 	records []keyRecord // the oldest first
-	replies []string    // the replies of the newest len(replies) records
+	// replies holds the replies of the newest records, in the same order. It is shorter than records once old replies
+	// have been dropped.
+	replies []string
 }
 
 type keyRecord struct {
@@ -95,7 +99,7 @@ func (t *keyTable) dropReplies(tooMany func() bool) {
 	}
 }
 
-// refuseIfFull returns the reply to a command with a new key for which the table has no room, or nil.
+// refuseIfFull returns an error reply if the table has no room for another idempotency key, and otherwise nil.
 func (t *keyTable) refuseIfFull(now int64, l limits) []byte {
 	if uint64(len(t.records)) < l.keys {
 		return nil
@@ -114,7 +118,8 @@ func (t *keyTable) find(key hash) (r keyRecord, known bool) {
 	return t.records[number-t.first], true
 }
 
-// recall returns the reply to a command whose key is known, and otherwise nil.
+// recall returns the reply for a command whose idempotency key was used before. It returns nil if the key is new or has
+// expired.
 func (t *keyTable) recall(key, command hash) []byte {
 	number, known := t.numbers[key]
 	if !known || number < t.first {
@@ -130,7 +135,8 @@ func (t *keyTable) recall(key, command hash) []byte {
 	return []byte(t.replies[i])
 }
 
-// fewerAt returns when the table will have fewer than n keys if none is added, or 0 if it has now.
+// fewerAt returns the time, in Unix milliseconds, at which enough keys will have expired to leave fewer than n. It
+// returns 0 if the table already has fewer than n keys.
 func (t *keyTable) fewerAt(n uint64) int64 {
 	if n == 0 || uint64(len(t.records)) < n {
 		return 0
@@ -138,7 +144,8 @@ func (t *keyTable) fewerAt(n uint64) int64 {
 	return t.records[len(t.records)-int(n)].at + int64(t.keep) + 1
 }
 
-// add remembers a command. An empty reply is one that was dropped.
+// add stores a command's idempotency key and its reply. reply is empty for a key from a snapshot whose reply had
+// already been dropped to save memory.
 func (t *keyTable) add(r keyRecord, reply string) {
 	if t.numbers == nil {
 		t.numbers = map[hash]uint64{}
@@ -152,7 +159,7 @@ func (t *keyTable) add(r keyRecord, reply string) {
 	}
 }
 
-// trim drops the oldest replies, until the others fit.
+// trim drops the oldest cached replies until their total size is at most l.resultBytes.
 func (t *keyTable) trim(l limits) {
 	t.dropReplies(func() bool { return t.replyBytes > l.resultBytes })
 }

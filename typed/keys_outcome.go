@@ -8,21 +8,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// failureWithKey returns the error that the caller of a command with a [Key] gets.
+// failureWithKey adds the warning [bridge.ErrKeyUnchecked] to the error of a rejected command that has an idempotency
+// key.
 //
-// Most refusals happen before the table of keys is consulted. They say that this call has appended nothing, but an
-// earlier call with the same key may have been applied. So every such error gets the warning [bridge.ErrKeyUnchecked],
-// unless the key was looked up and the error is marked with [bridge.KeyUnused]. The outcome stays [raft.NotAppended],
-// which describes only this call.
+// The outcome [raft.NotAppended] describes only this call: an earlier call with the same key may have been applied.
+// Most rejections happen before the key is looked up, so they can't rule that out. The warning is omitted if the error
+// shows that the key was looked up.
 func failureWithKey(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, bridge.ErrKeyUnused) {
 		return err
 	}
 	refusal, ok := err.(*raft.Error)
-	if !ok { // a user's Target has wrapped the error
+	// The error has another type if the user's own [Target] implementation has wrapped it.
+	if !ok {
 		return fmt.Errorf("%w; %w", err, bridge.ErrKeyUnchecked)
 	}
-	explained := *refusal // concurrent calls may share the original
+	// Modify a copy of the error, because concurrent calls may share the original.
+	explained := *refusal
 	explained.Err = fmt.Errorf("%w; %w", refusal.Err, bridge.ErrKeyUnchecked)
 	return &explained
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// keyPressure holds two times for the health check. A [keyStore] is at least three quarters full until high, and
-// completely full until full. A count of keys would not do: only commands remove expired keys, so the warning would
-// never end in an idle group.
+// keyPressure tells the health check how full the store of idempotency keys is. It holds the times at which expiring
+// keys will bring the store below 75% (high) and below 100% (full) of its capacity. A simple count would never fall in
+// an idle group, because expired keys are only removed when a command is applied.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 func (p *keyPressure) note(s *keyStore, l limits) {
@@ -16,13 +16,15 @@ func (p *keyPressure) note(s *keyStore, l limits) {
 	p.full.Store(fewerAt(l.keys))
 }
 
-// keysChanged publishes the facts about the keys that are read without the machine's lock.
+// keysChanged is called after the idempotency keys have changed. It updates m.pressure and m.usesExpiry, which other
+// goroutines read without the lock.
 func (m *machine) keysChanged() {
 	m.pressure.note(&m.keys, m.app.limits)
 	m.usesExpiry.Store(m.keys.usesExpiry)
 }
 
-// KeyPressure implements bridge.KeyKeeper. The limit is that of this program's commands.
+// KeyPressure implements bridge.KeyKeeper. It reports the maximum number of idempotency keys that this program has set
+// with [KeyLimits].
 func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
 	p := &m.pressure
 	return m.app.limits.keys, time.UnixMilli(p.high.Load()), time.UnixMilli(p.full.Load())

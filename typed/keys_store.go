@@ -13,28 +13,31 @@ import (
 
 // keyStore holds all idempotency keys of a group.
 //
-// A [keyTable] forgets its keys in the order of their arrival, so all keys in one table have the same lifetime. A key
-// from [ExpiringKey] therefore goes into the table for its lifetime, rounded up. Those tables share one set of limits,
-// and the ordinary keys have another, so that neither kind takes room from the other.
+// A [keyTable] is a FIFO queue, so all its keys must have the same retention time. The store therefore has one table
+// for keys from [Key], and one for each rounded retention time of keys from [ExpiringKey]. The size limits apply to the
+// two kinds separately, so that neither can crowd out the other.
 type keyStore struct {
 	ordinary keyTable
-	// expiring has a table for each lifetime in use, the shortest first. None of them is empty.
+	// expiring holds the keys from [ExpiringKey], in one table for each retention time, sorted from shortest to
+	// longest. Empty tables are removed.
 	expiring []keyTable
-	// usesExpiry is true once a command with an [ExpiringKey] has been applied. Members on release 7 of this library
-	// can't decode such a command, and stop instead of applying it.
+	// usesExpiry is true once a command with an [ExpiringKey] has been applied. From then on, the group is incompatible
+	// with release 7 of this library, which stops at such a command.
 	usesExpiry bool
 }
 
-// The lifetimes of the tables for expiring keys, in milliseconds. A key that must last longer is an ordinary key.
+// These bound how long an [ExpiringKey] is remembered, in milliseconds. A key whose expiry is further away than
+// longestLifetime is treated as a plain [Key].
 const (
 	shortestLifetime = 8 * 1000
 	longestLifetime  = 3584 * 1000
 )
 
-// roundLifetime rounds a key's lifetime up to 8, 10, 12, 14, 16, 20, ... seconds, the numbers with three significant
-// bits. The argument and the result are in milliseconds. Each rounded lifetime has its own table of keys, so a lookup
-// searches at most 36 tables, and at most a quarter of the capacity is wasted. The rounding is part of the stored
-// format.
+// roundLifetime rounds the retention time of an idempotency key up to 8, 10, 12, 14, 16, 20, ... seconds (three
+// significant bits). The argument and the result are in milliseconds.
+//
+// Each distinct retention time needs its own table. Rounding limits them to 36 tables, at the cost of keeping a key up
+// to 25% longer. It is part of the stored format, and must not change.
 func roundLifetime(millis uint64) uint64 {
 	seconds := (max(millis, shortestLifetime) + 999) / 1000
 	step := uint64(1) << (bits.Len64(seconds) - 3)
@@ -50,7 +53,8 @@ func lifetime(c *envelope, now int64) uint64 {
 	return roundLifetime(uint64(c.expires - now))
 }
 
-// advance prepares the store for a command, and forgets the keys whose time has passed.
+// advance is called before c is applied. It adopts the retention time for idempotency keys that c carries, and removes
+// the keys that have expired by now.
 func (s *keyStore) advance(c *envelope, now int64) {
 	if c.keyed {
 		s.ordinary.keep = c.limits.keep
@@ -64,8 +68,9 @@ func (s *keyStore) advance(c *envelope, now int64) {
 	}
 }
 
-// recall returns the reply to a command whose key is known, and otherwise nil. It searches all tables, because a retry
-// may belong to another table than the first attempt: it has less lifetime left, or it was sent without its expiry.
+// recall returns the reply for a command whose idempotency key was used before, and otherwise nil. It has to search all
+// tables. The first attempt's table was chosen by the time then left until the key's expiry, which can't be derived
+// from the retry.
 func (s *keyStore) recall(key, command hash) []byte {
 	for i := range s.expiring {
 		if reply := s.expiring[i].recall(key, command); reply != nil {
@@ -75,8 +80,9 @@ func (s *keyStore) recall(key, command hash) []byte {
 	return s.ordinary.recall(key, command)
 }
 
-// timeLeft returns how much longer the stored key of a command prevents that command from running again. The result is
-// negative if the key is unused. It is 0 if the key has expired, because then it is unknown whether the key was used.
+// timeLeft returns for how much longer the idempotency key of c protects c from being applied again. The result is
+// negative if the key is unused. It is 0 if the key's expiry has passed, so that the store can't tell whether it was
+// used.
 func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	const forever = time.Duration(math.MaxInt64)
 	if c.expiryOmitted && s.usesExpiry {
@@ -86,7 +92,8 @@ func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 		if r, known := s.expiring[i].find(c.key); known {
 			forgottenAt := r.at + int64(s.expiring[i].keep)
 			if c.expires != 0 && c.expires <= forgottenAt {
-				// The command can never run again: once its key is forgotten, the command is rejected as expired.
+				// The command can never run again. Retries get the stored reply until forgottenAt, and after that they
+				// are rejected as expired.
 				return forever
 			}
 			return max(time.UnixMilli(forgottenAt).Sub(now), 0)
@@ -109,8 +116,9 @@ func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 	}
 	switch {
 	case c.expiryOmitted && s.usesExpiry:
-		// Make the caller resend the command with its key's expiry. Running it now could apply the request twice:
-		// another attempt may have run with the expiry, and its key may already be forgotten.
+		// The sender has left out the expiry of the idempotency key for the sake of old members, but the group now
+		// supports expiries. Make it resend the command with the expiry. Otherwise the request could run twice, if
+		// another attempt included the expiry and its key is already forgotten.
 		return []byte{replyNeedsExpiry}
 	case c.expires != 0 && r.at > c.expires:
 		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
@@ -124,7 +132,8 @@ func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 		s.expiringCount(), beforeWait, wait)
 }
 
-// add remembers a command that has run, and drops old replies until the others fit.
+// add stores the idempotency key and the reply of an applied command. It then drops the oldest replies if their total
+// size exceeds the limit.
 func (s *keyStore) add(c *envelope, r keyRecord, reply string) {
 	keep := lifetime(c, r.at)
 	if keep == 0 {
@@ -140,7 +149,7 @@ func (s *keyStore) add(c *envelope, r keyRecord, reply string) {
 	s.trimExpiring(c.limits.resultBytes)
 }
 
-// trimExpiring drops the oldest replies of expiring keys, until the others fit into limit.
+// trimExpiring drops the oldest replies cached for an [ExpiringKey], until the remaining ones take at most limit bytes.
 func (s *keyStore) trimExpiring(limit uint64) {
 	for {
 		var total uint64
@@ -169,8 +178,8 @@ func (s *keyStore) expiringCount() (count uint64) {
 	return count
 }
 
-// fewerExpiringAt returns a time by which there are fewer than n expiring keys if none is added, or 0 if there are
-// fewer now. With several tables the result is only an upper bound.
+// fewerExpiringAt returns a time, in Unix milliseconds, by which fewer than n of the current keys from [ExpiringKey]
+// will remain. It may be later than the earliest such time. The result is 0 if there are already fewer than n.
 func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	count := s.expiringCount()
 	if n == 0 || count < n {
@@ -180,7 +189,8 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	for i := range s.expiring {
 		at = max(at, s.expiring[i].fewerAt(1))
 	}
-	// Look for an earlier time: the keys that expire from a single table may be enough to bring the total below n.
+	// So far, the result is the time at which all tables are empty. Lower it if the expiries in a single table bring
+	// the total below n sooner.
 	for i := range s.expiring {
 		t := &s.expiring[i]
 		if others := count - uint64(len(t.records)); others < n {
@@ -190,7 +200,8 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	return at
 }
 
-// savedKeys is a snapshot of a [keyStore]: the list of the ordinary keys, followed by those of the expiring ones.
+// savedKeys is a snapshot of a group's idempotency keys. lists[0] has the keys from [Key], and the remaining lists have
+// the keys from [ExpiringKey].
 type savedKeys struct {
 	lists      []keyList
 	usesExpiry bool

@@ -28,9 +28,9 @@ import (
 // a field, see [Log.Rewrite].
 type Log[T any] struct{ events eventLog }
 
-// Append adds an event. Call it from a command or an alarm, with their entry. Readers can ask for
-// the keys with a prefix; the key may be empty. The value is copied. Append panics if that can't be
-// encoded, as when it contains itself.
+// Append adds an event with a copy of value. Call it from a command or an alarm, and pass the entry that is being
+// applied. The key lets readers filter events by prefix, and may be empty. Append panics if value can't be encoded, for
+// example because it is cyclic.
 func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 	t, err := eventType[T]()
 	var encoded []byte
@@ -49,9 +49,9 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 // state, a reader that follows from there misses no change of that part.
 func (l *Log[T]) End() Cursor { return l.events.end().cursor() }
 
-// SetLimit sets how many bytes of events the log keeps; 0 is the default. The limit is a part of
-// the state, so call it from a command. A command that never appends events is accepted even when the backlog of a
-// delivery is full, so that it can make room.
+// SetLimit sets how many bytes of events the log keeps; 0 selects the default. The limit is part of the state, so call
+// SetLimit from a command. If that command never appends events, it is accepted even while the log is full of
+// undelivered events, and can be used to make room.
 func (l *Log[T]) SetLimit(bytes int) { l.events.limit = uint64(max(bytes, 0)) }
 
 // Rewrite calls f for each event that the log still has, and stores the value that f leaves. Call it from a command, to
@@ -60,7 +60,8 @@ func (l *Log[T]) SetLimit(bytes int) { l.events.limit = uint64(max(bytes, 0)) }
 func (l *Log[T]) Rewrite(f func(key string, value *T)) {
 	t, err := eventType[T]()
 	next := l.events
-	next.events = make([]storedEvent, 0, len(l.events.events)) // a snapshot in progress may share the old array
+	// Write into a new array, because a snapshot in progress may still be reading the old array.
+	next.events = make([]storedEvent, 0, len(l.events.events))
 	for i := 0; i < len(l.events.events) && err == nil; i++ {
 		e, value := l.events.events[i], new(T)
 		var encoded []byte
@@ -86,8 +87,9 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 	if err != nil {
 		return err
 	}
-	// Skip the check if T can't be stored, because then Append has never worked. The check calls no method of T, so it
-	// accepts everything that Append has written with the same type.
+	// Check that the stored events fit the type T. Skip this if T can't be encoded at all, because Append has then
+	// never succeeded. The check calls no method of T, so it never rejects an event that Append wrote with the same
+	// type.
 	if t, unfit := eventType[T](); unfit == nil {
 		if err := events.check(t.outline, nil); err != nil {
 			return fmt.Errorf("%w; keep the earlier form of the type until Log.Rewrite has converted the events", err)
@@ -100,7 +102,8 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 // valueType says how the values of events are written.
 type valueType struct {
 	packed *pack.Type
-	// outline is used to check that stored events fit the event type. It contains only that type, under the name "".
+	// outline describes the event type, so that encoded events can be validated without decoding them. The type is
+	// listed under the empty name.
 	outline *pack.Outline
 }
 
@@ -128,8 +131,8 @@ type Cursor string
 // position is a parsed [Cursor].
 type position struct {
 	count uint64 // number of events up to here
-	// stamp is a hash of the time and the log index of the event just before this position. The count alone is
-	// ambiguous, because event numbers are reused after a backup is restored, or when a group is recreated under the
+	// stamp is a hash of the time and the log index of the event just before this position. It tells apart events with
+	// the same sequence number. Numbers are reused after a backup is restored, or when a group is recreated under the
 	// same name.
 	stamp uint64
 }
@@ -149,8 +152,8 @@ const (
 	eventOverhead   = 64 // about the size of a storedEvent
 	// backlogFactor is the multiple of a log's limit that undelivered events may take before commands are refused.
 	backlogFactor = 8
-	// untendedFactor bounds a log that no leader trims, as in a simulation or a held group. It is a multiple of the
-	// log's limit, far above backlogFactor.
+	// untendedFactor is a hard cap on a Log's size, as a multiple of its limit. It matters only when no leader trims
+	// the Log: in a simulation, or while the group's side effects are suspended.
 	untendedFactor = 4 * backlogFactor
 )
 
@@ -175,7 +178,8 @@ func (e *storedEvent) stamp() uint64 {
 	return uint64(e.time) ^ uint64(e.index)*0x9e3779b97f4a7c15 // spreads the index over all bits
 }
 
-// progress is how many events a delivery has sent. The log retains all later events.
+// progress records how many events were sent to one consumer registered with [FeedOf.Deliver]. The log retains all
+// later events.
 type progress struct {
 	name  string
 	count uint64
@@ -215,14 +219,16 @@ func (l *eventLog) bytesAfter(count uint64) uint64 {
 
 func (l *eventLog) maxBytes() uint64 { return cmp.Or(l.limit, defaultLogBytes) }
 
-// backlogShare returns the fraction of its backlog limit that a delivery uses.
+// backlogShare returns the size of the events not yet sent to a consumer, as a fraction of the allowed maximum. At 1,
+// commands that append events are rejected.
 func (l *eventLog) backlogShare(p progress) float64 {
 	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
 }
 
-// add appends an event. It drops old events only at a hard cap far above the log's limit; see untendedFactor. The
-// leader enforces the normal limit by proposing a [receipt] command. That way all members drop the same events, even if
-// their programs have registered different deliveries.
+// add appends an event. As a last resort it drops old events, but only if the log is far above its size limit.
+//
+// Normally the leader trims the log, by proposing a command for that purpose. All members then drop the same events,
+// even if their programs have registered different consumers.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
 	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
@@ -233,8 +239,8 @@ func (l *eventLog) push(e storedEvent) {
 	l.events = append(l.events, e)
 }
 
-// surplus returns the event count up to which the log must be trimmed to fit into bytes. It spares undelivered events,
-// and the events of the last entry, which no reader has had a chance to see.
+// surplus returns the sequence number of the last event to drop so that the log shrinks to the given size. Undelivered
+// events are never dropped. Neither are the events of the latest command, which no reader has seen yet.
 func (l *eventLog) surplus(bytes uint64) (count uint64) {
 	if l.bytesAfter(l.dropped.count) <= bytes {
 		return l.dropped.count
@@ -249,17 +255,20 @@ func (l *eventLog) surplus(bytes uint64) (count uint64) {
 	}))
 }
 
-// trim drops the oldest events that exceed bytes; see surplus.
+// trim drops the oldest events until the log fits into the given size. It keeps events that are still needed; see
+// [eventLog.surplus].
 func (l *eventLog) trim(bytes uint64) {
 	count, before := l.surplus(bytes), l.droppedBytes
 	l.dropped, l.droppedBytes, l.events = l.at(count), l.bytesUpTo(count), l.after(count)
-	// The backing array still references the dropped events. Copy it before they take much memory.
+	// Reslicing does not free the dropped events. Move the remaining events to a new array each time that another
+	// quarter of the size limit has been dropped.
 	if part := l.maxBytes()/4 + 1; before/part != l.droppedBytes/part {
 		l.events = slices.Clone(l.events)
 	}
 }
 
-// progressOf returns the progress of a delivery, and false if the delivery has not begun.
+// progressOf returns how many events were sent to the named consumer. For a consumer that is not recorded yet, it
+// returns the start of the retained events, and false.
 func (l *eventLog) progressOf(name string) (progress, bool) {
 	if i, begun := l.findDelivery(name); begun {
 		return l.deliveries[i], true
@@ -273,8 +282,9 @@ func (l *eventLog) findDelivery(name string) (int, bool) {
 	})
 }
 
-// delivered records that the named delivery has sent all events up to upTo, and adds the delivery if it is new. It
-// ignores upTo if a restored backup has replaced the event there, because the replacing events were not sent.
+// delivered records that the named consumer has received all events up to the position upTo, and adds the consumer if
+// it is new. It ignores a position that is not in the log. That happens if a backup was restored meanwhile, whose
+// events may not have been sent.
 func (l *eventLog) delivered(name string, upTo position) {
 	p, _ := l.progressOf(name)
 	if l.has(upTo) {
@@ -288,7 +298,7 @@ func (l *eventLog) delivered(name string, upTo position) {
 	l.deliveries[i] = p
 }
 
-// forget removes the recorded progress of the named delivery, so that the log no longer keeps events for it.
+// forget removes the recorded progress of the named consumer, so that the log no longer keeps events for it.
 func (l *eventLog) forget(name string) {
 	if i, begun := l.findDelivery(name); begun {
 		l.deliveries = append([]progress(nil), slices.Concat(l.deliveries[:i], l.deliveries[i+1:])...)
@@ -297,7 +307,8 @@ func (l *eventLog) forget(name string) {
 
 // Pin implements [pack.Pinner].
 func (l *eventLog) Pin() (least uint64, encode func() []byte) {
-	const leastOverhead = 4 // minimum overhead of an encoded event
+	// An encoded event takes at least this many bytes in addition to its key and value.
+	const leastOverhead = 4
 	pinned := *l
 	return l.bytesAfter(l.dropped.count) - uint64(len(l.events))*(eventOverhead-leastOverhead),
 		pinned.encode

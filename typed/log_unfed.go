@@ -12,10 +12,11 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// unfedLog is a [Log] field of the state for which the program has registered no [Feed]. The leader still keeps the log
-// within its limit, by proposing the library's command trimName.
+// unfedLog locates a [Log] field of the state that has no [Feed]. The leader still keeps such a Log within its size
+// limit, by proposing a built-in command that drops old events.
 type unfedLog struct {
-	// path has the stored names of the fields that lead to the log, so it is the same in every release of a program.
+	// path identifies the Log field, such as "Orders.Events". It uses the fields' encoded names instead of their Go
+	// names, so it is the same in every release of the application.
 	path  string
 	index []int
 }
@@ -29,7 +30,7 @@ func (u unfedLog) in(state any) *eventLog {
 	return fieldOf(state, u.index).Addr().Interface().(anyLog).untyped()
 }
 
-// logsOf returns the exported Logs in t, and in the structs that are part of it.
+// logsOf returns the locations of the exported [Log] fields of t, including those in nested structs.
 func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
 	if t.Kind() != reflect.Struct {
 		return nil
@@ -51,7 +52,8 @@ func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
 	return all
 }
 
-// addUnfedLogs adds a trimming duty for each [Log] without a [Feed]. It is called when the application is sealed.
+// addUnfedLogs makes the leader drop old events from each [Log] that has no [Feed]. It is called once, when the
+// application's first state machine is created.
 func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})
@@ -71,8 +73,8 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		var due bool
 		err := a.view(func(s any) { _, due = u.in(s).needsCleaning(nil) })
-		// Wait if a member is not upgraded yet. Each new configuration wakes the worker, so trimming continues after
-		// the last upgrade.
+		// Do nothing if no trimming is due, or if some member is too old to know the trim command. An upgrade changes
+		// the configuration, which makes this function run again.
 		if err != nil || !due || a.conf.Load().checkUpgraded() != nil {
 			w.caughtUp()
 			return untilChange, err
@@ -88,8 +90,9 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	}
 }
 
-// trimUnfed applies the built-in command that drops old events from the [Log] at the given field path. It does so even
-// if this program has a [Feed] for that Log, because members with different programs must drop the same events.
+// trimUnfed applies the built-in command that drops old events from the [Log] at the given field path. The leader
+// proposes that command only for a Log without a [Feed]. A member whose release does have a Feed for the Log must still
+// apply it, or the states would diverge.
 func (m *machine) trimUnfed(path string) {
 	for _, u := range m.app.logs {
 		if u.path == path {

@@ -7,21 +7,26 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// A state's type doesn't show whether it has two pointers to one value, or a time in a zone. So its values are
-// inspected, and the member warns of data that a restart would lose. It still saves the state: often no command depends
-// on that data, and without snapshots the log would grow forever.
+// This file warns about state that would change if it were saved and restored, such as two pointers to one value, or a
+// time with a time zone. Types don't reveal such cases, so the member inspects the actual values. It takes snapshots
+// despite a warning: the change is often harmless, and without snapshots the log would grow forever.
 
-// inspections holds the schedule and the last result of one machine's inspections.
+// inspections tracks the checks of the state for data that a snapshot would lose: when the next check is due, and what
+// the last check has found.
 type inspections struct {
-	commands, due uint64 // commands applied so far, and the count at which inspectEarly runs next
+	// commands counts the applied commands. When it reaches the value of the field due, inspectEarly checks the state
+	// again.
+	commands, due uint64
 	losses        atomic.Pointer[[]string]
 }
 
-// earlyLimit is how many values an inspection between snapshots may visit: a millisecond's worth.
+// earlyLimit bounds how many values of the state inspectEarly visits when it looks for data that a snapshot would lose.
+// Visiting that many takes about a millisecond.
 const earlyLimit = 10_000
 
-// inspectEarly inspects a small state whenever the number of applied commands has doubled, so that the member can warn
-// long before its first snapshot. The caller holds the lock.
+// inspectEarly searches the state for data that a snapshot would lose, so that the member can warn long before its
+// first snapshot. It does so each time the number of applied commands has doubled, and gives up if the state is large.
+// The caller holds m.mu.
 func (m *machine) inspectEarly(commands int) {
 	i := &m.inspections
 	if i.commands += uint64(commands); i.commands >= i.due {
@@ -30,7 +35,8 @@ func (m *machine) inspectEarly(commands int) {
 	}
 }
 
-// inspectAll begins the full inspection for a snapshot. draft is the state's draft, or nil.
+// inspectAll starts searching the whole state for data that a snapshot would lose. draft is the partly encoded
+// snapshot, or nil if the state has its own Snapshot method.
 func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -40,8 +46,8 @@ func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	return m.app.state.inspected.Inspect(m.state, math.MaxInt)
 }
 
-// noteLosses finishes an inspection, and stores the losses that it finds. found is nil if the inspection was abandoned.
-// The caller needs no lock.
+// noteLosses finishes a search of the state for data that a snapshot would lose, and stores the resulting warnings. It
+// does nothing if found is nil, which means that the search was abandoned. The caller needs no lock.
 func (i *inspections) noteLosses(found *pack.Inspection) {
 	if found != nil {
 		i.losses.Store(new(found.Losses()))

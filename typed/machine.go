@@ -19,13 +19,15 @@ import (
 
 // machine is the state machine of an [App].
 type machine struct {
-	app     *registry
-	id      raft.PeerID   // the member's ID; empty if no member runs the machine
-	version atomic.Uint64 // the group's version
+	app *registry
+	id  raft.PeerID // the member's ID; empty if no member runs the machine
+	// version is the group's application version, from the last applied configuration; see [Since].
+	version atomic.Uint64
 	// others lists the members that run a version of the application with a different schema.
 	others otherPrograms
 
-	zeros pack.Zeros // how digests encode zero values; see digestZeros
+	// zeros selects which zero-valued fields are left out when the state is hashed; see digestZeros.
+	zeros pack.Zeros
 	// localTimes is true while wrappers of time.Time are decoded in the local zone, for compatibility with old members;
 	// see followZones.
 	localTimes bool
@@ -39,9 +41,9 @@ type machine struct {
 
 	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
 	running raft.Entry
-	// runs counts the committed commands that were not answered from the table of keys.
+	// runs counts the commands that were applied. It excludes those answered by the idempotency check, such as retries.
 	runs uint64
-	// savepoint holds the state from before the atomic command or trial that is running.
+	// savepoint saves the state before each [Atomic] command, so that the command can be rolled back.
 	savepoint savepoint
 	trialLock trialLock
 	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
@@ -145,7 +147,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	if reply, ok := m.applyOwn(&c); ok {
 		return reply, nil
 	}
-	// This happens only if the command has bypassed the leader's version check. See [CommandOf.Encode].
+	// Reject a command that needs a higher application version than the group has. The leader normally does so before
+	// appending it, but raw bytes from [CommandOf.Encode] can bypass that check.
 	if version := m.version.Load(); c.since > version {
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
@@ -174,7 +177,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 // flag, and not on this program's options. So every member and every replay reaches the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	if m.runs++; c.refusal != nil {
-		return bytes.Clone(c.refusal), nil // the entry's memory belongs to the log
+		// Return a copy of the error reply, because c.refusal points into the log entry's buffer.
+		return bytes.Clone(c.refusal), nil
 	}
 	if !c.atomic {
 		return m.call(e, c)
@@ -192,7 +196,6 @@ func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	return reply, err
 }
 
-// call calls the method of a command.
 func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 	command := m.app.commands[string(c.name)]
 	switch {
@@ -211,7 +214,7 @@ func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 	return reply, nil
 }
 
-// local is the interface through which calls use a member's [machine].
+// local is the part of a [machine] that commands and queries use when their target is a member in this process.
 type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)

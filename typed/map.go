@@ -62,8 +62,8 @@ func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
 func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
 	var value V
 	before := m.table.Stored(&key)
-	// Use Peek, which rafttest does not observe. If change fails, its edits are discarded on purpose, and must not be
-	// reported as lost.
+	// Use Peek instead of Get. Package rafttest reports values from Get that are modified but never stored, and Update
+	// does just that, on purpose, if the callback fails.
 	m.table.Peek(&key, &value)
 	if err := change(&value); err != nil {
 		return err
@@ -86,10 +86,11 @@ func (m *Map[K, V]) Delete(key K) { m.table.Delete(&key) }
 // each other key.
 func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.span(pack.All, *new(K)) }
 
-// From is [Map.All] for the keys that are not less than first. Break where your range ends.
+// From is like [Map.All], but starts at the smallest key >= first. It has no upper bound, so break out of the loop to
+// end a range.
 func (m *Map[K, V]) From(first K) iter.Seq2[K, V] { return m.span(pack.From, first) }
 
-// Before is [Map.All] for the keys that are less than limit, in descending order.
+// Before is like [Map.All], but yields only the keys less than limit, in descending order.
 func (m *Map[K, V]) Before(limit K) iter.Seq2[K, V] { return m.span(pack.Before, limit) }
 
 func (m *Map[K, V]) span(span pack.Span, start K) iter.Seq2[K, V] {

@@ -69,12 +69,12 @@ func Errors(sentinels ...error) Option {
 	}}
 }
 
-// Since marks a [Command] that was added in that version of the application. It fails with
-// raft.ErrVersion, and has no effect, until all members run with that node.Options.Version or a
-// later one. So a rolling upgrade never gives it to a member that does not know it.
+// Since declares the application version that added a [Command]. The command fails with raft.ErrVersion, and has no
+// effect, until node.Options.Version is at least that high on all members. So during a rolling upgrade, the command
+// never reaches a member that does not know it.
 //
-// With [New] it only raises [App.Version], for a release that changes the digest of the state and
-// adds no command.
+// As an option of [New], Since only raises [App.Version]. Use that for a release that changes the digest of the state,
+// but adds no command.
 func Since(version uint32) Option {
 	return Option{"Since", []usage{forCommand, forNew}, func(o *options) error {
 		o.since = version
@@ -82,22 +82,23 @@ func Since(version uint32) Option {
 	}}
 }
 
-// KeyLimits is an option of [New] that bounds what each group remembers for [Key]. The defaults are
-// one hour, 1,048,576 keys, and 64 MiB; zero means the default.
+// KeyLimits is an option of [New] that limits the idempotency keys (see [Key]) that each group remembers. A zero
+// argument selects the default.
 //
-// A key is remembered for keep after its command was applied, by the time of the log, and is never
-// forgotten earlier. While the group has that many keys, commands with new ones fail with
-// raft.ErrBusy. So allow for keep times the highest rate of such commands. From three quarters of
-// the number on, node.Node.Health warns. A key takes about 140 bytes of memory, and its result.
+// The argument keep is how long a key is remembered after its command was applied, measured by the timestamps of log
+// entries. A key is never forgotten earlier. The default is one hour.
 //
-// Beyond resultBytes the oldest results are dropped, and their keys stay. A retry then gets an
-// error with the outcome raft.Committed.
+// The argument keys is the maximum number of keys, by default 1,048,576. At that limit, commands with new keys fail
+// with raft.ErrBusy, and from 75% of it node.Node.Health warns. Set it to at least the peak rate of commands with keys,
+// multiplied by the retention time. Each key takes about 140 bytes of memory, plus its result.
 //
-// The keys of [ExpiringKey] last until their own expiry instead. They have as much room again, both in
-// number and in bytes, so they take none from the other keys.
+// The argument resultBytes limits the total size of the stored results, by default to 64 MiB. Beyond that, the oldest
+// results are dropped, but their keys stay. A retry then gets an error with the outcome raft.Committed.
 //
-// The limits travel with each command, so members agree while a release changes them. A new value
-// of keep also holds for the keys that the group has already.
+// Keys from [ExpiringKey] last until their own expiry instead. They have a separate quota of the same number and size.
+//
+// Each command carries the limits in its log entry, so members agree even while an upgrade changes them. A new
+// retention time also applies to existing keys.
 func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 	return Option{"KeyLimits", []usage{forNew}, func(o *options) error {
 		if keep < 0 || keep > 0 && keep < time.Millisecond || keys < 0 || resultBytes < 0 {
@@ -109,14 +110,14 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 	}}
 }
 
-// Rebuild is an option of [New] for fields that are not stored, such as an index with the tag
-// `codec:"-"`. F derives them from the others. It is called for each new state, and after each
-// restore, before any command or query:
+// Rebuild is an option of [New] for state fields that are not stored, such as an index with the tag `codec:"-"`. The
+// function f computes them from the stored fields. It is called for each new state and after each restore, before any
+// command or query:
 //
 //	typed.New[Users](typed.Rebuild((*Users).index))
 //
-// Commands must keep those fields as f would make them, and f must not change what is stored. Such
-// a field may point to what the stored ones hold.
+// Commands must keep the computed fields up to date, so that they always match the result of f. The function must not
+// change stored fields. A computed field may point into stored data.
 func Rebuild[S any](f func(*S)) Option {
 	return Option{"Rebuild", []usage{forNew}, func(o *options) error {
 		if f == nil || o.rebuild != nil {
@@ -127,19 +128,20 @@ func Rebuild[S any](f func(*S)) Option {
 	}}
 }
 
-// Codec is an option of [New] that replaces MessagePack, for the state, arguments and results. Both
+// Codec is an option of [New] that replaces MessagePack as the encoding of the state, arguments and results. Both
 // functions get a pointer to the value. The codec of a released application can't change.
 //
-// Marshal must give equal bytes for equal values, so it must sort maps, as encoding/json does and
-// encoding/gob does not. Unmarshal must fail for a field that it does not know, or a member of an
-// earlier release would silently apply something else than the others. A command fails with
-// raft.ErrVersion while a member lacks a field that its argument has, so tag a new field in such a
-// way that the codec leaves it out while it is zero.
+// The marshal function must return equal bytes for equal values. So it must sort maps, as encoding/json does and
+// encoding/gob does not. The unmarshal function must reject unknown fields. Otherwise a member on an earlier release
+// would silently ignore a new field, and diverge.
 //
-// Types are checked as for MessagePack. But those with a method MarshalText, MarshalJSON, GobEncode
-// or ProtoReflect are left to the codec, and so are fields with the name "-" in any tag. If the
-// codec ignores a type's methods, and so loses its value, a call with such an argument or result
-// fails, and a member with such a state warns.
+// A command fails with raft.ErrVersion if its argument has a field that some member does not know. So tag new fields
+// with omitempty, or the codec's equivalent.
+//
+// The rules for which types can be stored still apply, with two exceptions that are left to the codec: types with a
+// method MarshalText, MarshalJSON, GobEncode or ProtoReflect, and fields named "-" in any tag. A codec may lose data by
+// ignoring a type's marshaling methods. If that affects an argument or a result, the call fails. If it affects the
+// state, the member warns.
 func Codec(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Option {
 	return Option{"Codec", []usage{forNew}, func(o *options) error {
 		if marshal == nil || unmarshal == nil {

@@ -64,7 +64,8 @@ func (m *machine) PrintCommand(cmd []byte) bridge.PrintedCommand {
 }
 
 func (m *method) printArgument(encoded []byte) (text []byte, err error) {
-	defer func() { // a user's codec may panic
+	// Turn a panic in the user's codec into an error.
+	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("decoding the argument panics: %v", p)
 		}
@@ -121,7 +122,7 @@ type printedLog struct {
 	// Dropped counts the events before the first one in Events.
 	Dropped uint64 `json:"dropped"`
 	Limit   uint64 `json:"limit"`
-	// Undelivered has the number of waiting events for each delivery that has begun.
+	// Undelivered maps the name of each consumer that the Log has recorded to the number of events not yet sent to it.
 	Undelivered map[string]uint64 `json:"undelivered"`
 	Events      dump.List         `json:"events"`
 }
@@ -134,7 +135,6 @@ type printedEvent struct {
 	Value  any        `json:"value"`
 }
 
-// content returns the events, and the type of their values.
 func (l *Log[T]) content() (*eventLog, reflect.Type) { return &l.events, reflect.TypeFor[T]() }
 
 // replaceLog returns a *printedLog for a *Log, and nil for anything else.
@@ -142,7 +142,9 @@ func replaceLog(pointer any) any {
 	holder, ok := pointer.(interface {
 		content() (*eventLog, reflect.Type)
 	})
-	if !ok || reflect.TypeOf(pointer).Elem().NumField() > 1 { // a struct that embeds a Log also has other fields to print
+	// Leave anything but a Log unchanged. That includes a struct that embeds a Log, because its other fields must be
+	// printed too.
+	if !ok || reflect.TypeOf(pointer).Elem().NumField() > 1 {
 		return nil
 	}
 	l, valueType := holder.content()

@@ -36,9 +36,9 @@ func Query[S, A, R any](
 	return &QueryOf[A, R]{method: m}
 }
 
-// TimedQuery is [Query] for a method that needs the time of the group, for instance to say how long
-// a lease has left. That time is not before the entry of any command that the query sees. Beyond
-// that it follows the clock of the member that answers, so leave decisions to commands.
+// TimedQuery is like [Query], but also passes f the current time, for instance to report how long a lease has left.
+// That time comes from the clock of the answering member, but is never before the timestamp of the last applied
+// command. Members' clocks differ, so make time-based decisions in commands, not in queries.
 func TimedQuery[S, A, R any](
 	app *App[S], name string, f func(s *S, now time.Time, arg A) (R, error), opts ...Option,
 ) *QueryOf[A, R] {
@@ -131,7 +131,7 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 	yield(nil, err)
 }
 
-// reader runs one query on one member. As for a command, the argument and the reply are encoded.
+// reader runs one query on one member. It passes the argument and the reply in encoded form.
 type reader struct {
 	node    *node.Node
 	machine local
@@ -158,7 +158,8 @@ func (m *method) reader(to Target, arg any) (r reader, err error) {
 // awaitChange returns nil when a watch should read again, or an error if the member has lost contact with its group.
 func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error {
 	for {
-		select { // if ctx or the member has ended, the next read reports it
+		// Return nil even if ctx is canceled or the member has stopped. The caller's next read reports that error.
+		select {
 		case <-changed:
 		case <-ctx.Done():
 		case <-r.node.Done():

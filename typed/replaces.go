@@ -8,15 +8,16 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Replaces lets a [Command] inherit the keys of the command that it replaces. If old has applied a request with a
-// [Key], and the retry arrives after the upgrade, the retry gets the stored result instead of [ErrKeyReused]. The
-// function returns the argument that old would have got for the same request:
+// Replaces keeps retries working across an upgrade that replaces an old [Command] with a new one. Suppose that a
+// request with a [Key] was applied as the old command, and is retried as the new command. With this option, the retry
+// gets the stored result instead of [ErrKeyReused]. The function converts the new command's argument into the old
+// command's argument for the same request:
 //
 //	enqueue2 = typed.Command(app, "enqueue2", (*Queue).Enqueue2, typed.Since(2),
 //		typed.Replaces(enqueue, func(j NewJob) string { return j.Payload }))
 //
-// If the two have different types of results, the retry fails with the outcome raft.Committed. The
-// option has no effect on the state, so it may be dropped once the old keys have expired.
+// If the two commands have different result types, the retry fails with the outcome raft.Committed. The option has no
+// effect on the state, so it may be removed once the old command's keys have expired.
 //
 // The new command is refused until all members are upgraded. Use [Fallback] instead to serve its callers meanwhile.
 func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
@@ -35,7 +36,8 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 // all three steps have succeeded.
 func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
 	return func(encoded []byte) (recoded []byte, ok bool) {
-		// Recover, because a panic here would stop every member, although only one reply is affected.
+		// Treat a panic in the user's conversion function as a failed conversion. This code runs while an entry is
+		// applied, so the panic would otherwise stop every member.
 		defer func() { _ = recover() }()
 		var value A
 		if from.decode(encoded, &value) != nil {
@@ -55,7 +57,8 @@ type predecessor struct {
 	*method
 	from    reflect.Type // the argument type of the new command
 	convert func(arg []byte) ([]byte, bool)
-	// convertResult turns the predecessor's result into that of the new command. It is nil for [Replaces].
+	// convertResult converts the old command's encoded result into the new command's result type. Only [Fallback] sets
+	// it.
 	convertResult func(result []byte) ([]byte, bool)
 }
 
@@ -74,8 +77,8 @@ func (m *method) inherit(list []predecessor) error {
 }
 
 // inheritedReply handles a retry whose first attempt was applied as an older command that m replaces; see [Replaces].
-// It returns the reply stored for that attempt, or nil if the key belongs to a different request. The result is never
-// stored, so it may safely differ between members with different programs.
+// It returns that attempt's reply, or nil if the idempotency key belongs to a different request. It does not change the
+// state, so members on different releases may safely return different replies.
 func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
@@ -113,8 +116,9 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	return nil
 }
 
-// withZeros encodes arg again as release 6 of this library would, which keeps more zero fields; see [pack.KeepZero].
-// That lets a retry after the upgrade match a request that was applied before it.
+// withZeros re-encodes arg as release 6 of this library would, which omits fewer zero fields; see [pack.KeepZero].
+// Retries are recognized by a hash of the encoded argument, so the old encoding is needed to match a request that was
+// applied before the upgrade.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false

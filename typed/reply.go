@@ -48,8 +48,8 @@ const (
 	replyNeedsExpiry = 9
 )
 
-// beforeWait precedes the time to wait at the end of a replyFull. The time is part of the text, because earlier
-// releases display the whole reply.
+// beforeWait precedes the retry delay at the end of the reply that says that the table of idempotency keys is full. The
+// delay is sent as readable text, because earlier releases show the whole reply to the user.
 const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {
@@ -74,7 +74,7 @@ func (m *method) refusalReply(err error) []byte {
 	return reply
 }
 
-// operation is a kind of call, as a [raft.Error] describes it.
+// operation holds the parts of a [raft.Error] that differ between commands and queries.
 type operation struct {
 	name string
 	done raft.Outcome // the outcome to report if the method has run
@@ -95,8 +95,8 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
-// Is makes the error match [bridge.ErrFinal], unless the cause is one of memberConditions. In that case another member
-// may serve the call, or the same member may serve it later.
+// Is makes the error match [bridge.ErrFinal], which tells callers not to retry. It does not match if the cause is
+// specific to the member, such as overload, because a retry elsewhere or later may then succeed.
 func (e finalError) Is(target error) bool {
 	return target == bridge.ErrFinal &&
 		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
@@ -132,7 +132,8 @@ func decodeReply(op operation, m *method, results coder, reply []byte, result an
 		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
 	case replyFull:
 		_, text, _ := strings.Cut(string(rest), beforeWait)
-		wait, _ := time.ParseDuration(text) // an earlier release sends no time
+		// Ignore a parse error and use 0, because replies from earlier releases contain no retry delay.
+		wait, _ := time.ParseDuration(text)
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case replyExpired:
@@ -148,8 +149,8 @@ func decodeReply(op operation, m *method, results coder, reply []byte, result an
 	return op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
 }
 
-// reusedError removes "safe to retry" from the text of a [raft.Error]. A retry with the same key is pointless, and one
-// with a new key may apply a request twice.
+// reusedError wraps the [raft.Error] for [ErrKeyReused], and removes "safe to retry" from its text. Retrying with the
+// same idempotency key would fail again, and retrying with a new key may apply the request twice.
 type reusedError struct{ error }
 
 func (e reusedError) Unwrap() error { return e.error }

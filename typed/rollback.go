@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// savepoint undoes one command. It treats the fields of a state in three ways:
+// savepoint saves the state before a command, so that the command can be rolled back. It does so in three ways:
 //
-//   - The state's own struct is copied. That covers numbers, strings and times, a Map or Log that the command assigns
-//     as a whole, and the events of a Log, which are only ever appended.
+//   - It makes a shallow copy of the state struct. Restoring that copy undoes assignments to fields, and appends to a
+//     [Log].
 //   - A journal records the entries of the Maps that the command changes.
-//   - A field tagged "small" is replaced by a deep copy before the command runs, and a rollback puts the original back.
-//     So a dry run, which only one member does, leaves no trace, not even in slice capacities or pointer identity.
+//   - The command works on a deep copy of each field with the tag `codec:",small"`, and a rollback puts the original
+//     back. Even slice capacities and pointers are then unchanged, so a member that test-runs a command can't diverge.
 //
 // The caller holds the machine's lock for writing from begin to commit or rollBack.
 type savepoint struct {
@@ -32,11 +32,12 @@ type savepoint struct {
 	grown atomic.Pointer[smallField]
 }
 
-// maxSmallBytes is the size of a small field above which node.Node.Health warns. Copying that much takes about as long
-// as a write to a fast disk.
+// maxSmallBytes is the size above which node.Node.Health warns about a field with the tag `codec:",small"`. Such a
+// field is copied before each command, and copying this much takes about as long as a write to a fast disk.
 const maxSmallBytes = 1 << 20
 
-// begin must be called before the command. It panics if a small field can't be copied, and rollBack then still works.
+// begin saves the state before a command runs. It panics if a field with the tag `codec:",small"` can't be deep-copied.
+// It is safe to call rollBack after such a panic.
 func (s *savepoint) begin(plan *rollbackPlan, state any) {
 	s.plan, s.state = plan, reflect.ValueOf(state).Elem()
 	if !s.before.IsValid() {
@@ -73,16 +74,17 @@ func (s *savepoint) rollBack() {
 }
 
 func (s *savepoint) end() {
-	s.before.SetZero() // otherwise the copy would keep the replaced values alive
+	// Clear the saved copy of the state, so that the values that the command has replaced can be garbage collected.
+	s.before.SetZero()
 	s.state = reflect.Value{}
 }
 
-// logIn returns the content of a [Log], which is addressable.
+// logIn returns the eventLog inside v, which must be an addressable [Log].
 func logIn(v reflect.Value) *eventLog { return (*eventLog)(v.Field(0).Addr().UnsafePointer()) }
 
-// reserveFor grows the capacity of l by the number of events that a command has appended to changed. changed is the
-// copy of l that is about to be discarded. Without this, once l's array is full, every trial and every failed command
-// would copy all events to a larger array.
+// reserveFor prepares a rollback from the log changed to its earlier copy l. It gives l enough spare capacity for the
+// events that are being discarded. Otherwise, once l's array is full, each command that is rolled back would copy all
+// events to a larger array, only to throw that array away.
 func (l *eventLog) reserveFor(changed *eventLog) {
 	if changed.count() > l.count() {
 		l.events = slices.Grow(l.events, min(int(changed.count()-l.count()), len(changed.events)))

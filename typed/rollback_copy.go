@@ -9,17 +9,17 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// copier makes deep copies of the values of one type, to roll back state fields that are tagged `codec:",small"`. The
-// copier is nil for a type that an assignment copies completely.
+// copier makes deep copies of the values of one type. State fields with the tag `codec:",small"` are copied before each
+// command, so that the command can be rolled back. A nil *copier means that plain assignment is already a deep copy.
 type copier struct {
 	// elem copies the elements of a pointer, slice, array or map.
 	elem   *copier
 	fields []copiedField
-	// marshals is set for a type that is copied by its MarshalBinary and UnmarshalBinary, as at a restart.
+	// marshals is true if values of this type are copied by calling MarshalBinary and then UnmarshalBinary.
 	marshals bool
 	// remarshals is set if the type, or any part of it, is copied by calling MarshalBinary and UnmarshalBinary.
 	remarshals bool
-	// recursive is set if the type, or any part of it, contains itself.
+	// recursive is true if the type is or contains a recursive type, such as a linked list.
 	recursive bool
 }
 
@@ -38,7 +38,6 @@ type copiedField struct {
 	copier *copier
 }
 
-// binaryMarshaler is a type that encodes itself.
 type binaryMarshaler interface {
 	encoding.BinaryMarshaler
 	encoding.BinaryUnmarshaler
@@ -164,7 +163,8 @@ func (c *copier) detachMap(at *copying, v reflect.Value) {
 	v.Set(fresh)
 }
 
-// remarshal replaces a value that encodes itself by the result of decoding it, and returns the size of its encoding.
+// remarshal replaces v with a deep copy, made by calling MarshalBinary and UnmarshalBinary. It returns the size of the
+// encoding.
 func remarshal(v reflect.Value) uintptr {
 	fresh := reflect.New(v.Type())
 	b, err := v.Addr().Interface().(binaryMarshaler).MarshalBinary()

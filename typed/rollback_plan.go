@@ -10,16 +10,18 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// rollbackPlan lists the fields of a state that a [savepoint] can't restore by assignment.
+// rollbackPlan lists the state's fields that need extra work to roll back a command, because restoring a shallow copy
+// of the state struct is not enough for them.
 type rollbackPlan struct {
 	tables, logs []fieldPath
 	small        []*smallField
 	rebuilds     bool
 
-	// impossible says why some field can't be rolled back at all.
+	// impossible is non-nil if the state has a field that can't be rolled back. The error names the field.
 	impossible error
-	// costly names a field that must be copied before each command, but lacks the tag `codec:",small"`. The plan still
-	// works despite this error, so a program without [Atomic] can use the plan to replay atomic commands.
+	// costly is non-nil if a field must be copied before each command, but the user has not allowed that with the tag
+	// `codec:",small"`. [New] reports this error only with [Atomic]. Rollback still works, so a program without that
+	// option can replay atomic commands from its log.
 	costly error
 }
 
@@ -46,7 +48,8 @@ func (p fieldPath) in(v reflect.Value) reflect.Value {
 
 func (p fieldPath) then(i int) fieldPath { return append(slices.Clip(p), i) }
 
-// maxArrayBytes is the size up to which an array is cheap enough to be copied without a tag.
+// maxArrayBytes is the largest array that an [Atomic] state may contain without the tag `codec:",small"`. Arrays are
+// copied before each command, so large ones are costly.
 const maxArrayBytes = 16 << 10
 
 // newRollbackPlan returns the plan for a state. rebuilds is true if the application has the option [Rebuild].

@@ -24,7 +24,7 @@ type (
 // routerOf returns the router of a cluster's group, or nil for any other target.
 func routerOf(to Target) router { return bridge.RouterOf[node.ReadOption](to) }
 
-// checkRouter returns an error unless the group is one of the method's application.
+// checkRouter returns an error unless the cluster behind r runs the [App] with which m was registered.
 func (m *method) checkRouter(r router) error {
 	if l := localOf(r.StateMachine()); l == nil || l.registry() != m.app {
 		return errors.New("the cluster was started with another App")
@@ -61,8 +61,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		if reply, err = r.Query(ctx, call); err != nil {
 			break
 		}
-		// Drop the options after the first read. Later reads are then linearizable, so no replica can return an older
-		// result than this reply.
+		// Make the next query wait for a reply whose hash differs from this reply's. Also drop the caller's read
+		// options, so that later reads are linearizable, and a lagging replica can't return an older result.
 		sum := sha256.Sum256(reply)
 		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return
@@ -71,7 +71,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 	yield(nil, err)
 }
 
-// Check implements bridge.Machine. A command that fails this check would stop every member if it entered the log.
+// Check implements bridge.Machine. It rejects a malformed or unknown command, which would stop every member if it
+// entered the log.
 func (m *machine) Check(cmd []byte) error {
 	if len(cmd) == 0 {
 		// An empty command is always valid. It is a no-op that callers use as a barrier.

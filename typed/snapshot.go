@@ -55,7 +55,8 @@ func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 // restored would lose the state.
 type encodedState struct {
 	draft *pack.Draft
-	check func(context.Context) error // nil if no check is needed
+	// check verifies that the encoded state can be decoded again. It is nil if decoding can't fail.
+	check func(context.Context) error
 }
 
 func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -89,7 +90,8 @@ func (m *machine) saverOfDraft(state encodedState) *saver {
 	return m.saver(state)
 }
 
-// saver adds the flags and the keys to a point-in-time view of the state. The caller holds m.mu.
+// saver wraps a point-in-time view of the application's state with the rest of a snapshot: the header flags and the
+// idempotency keys. The caller holds m.mu.
 func (m *machine) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
 		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
@@ -107,7 +109,8 @@ type saver struct {
 	// events holds the events of all feeds. Save checks that members with older programs could decode them.
 	events []feedEvents
 	digest bool
-	found  *pack.Inspection // an inspection that Save finishes, or nil
+	// found is an unfinished search for data that the snapshot would lose, or nil. Save finishes the search.
+	found *pack.Inspection
 	*inspections
 }
 
@@ -131,7 +134,8 @@ func (s *saver) Release() { s.state.Release() }
 // digester is a machine whose state has a digest.
 type digester struct{ *machine }
 
-// Digest implements [fsm.Digester]. It leaves out the replies, which releases may word differently.
+// Digest implements [fsm.Digester]. It leaves out the replies that are cached for idempotency keys, because their error
+// texts may differ between releases.
 func (m digester) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
 		pinned, err = m.pin(true, func(s any) (fsm.Saver, error) {
@@ -172,7 +176,9 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
 	m.staged.Store(flags&flagStaged != 0)
-	if m.member != nil { // in a test without a member, r may be a plain stream without metadata
+	// Read the snapshot's metadata only if a real member runs this state machine. Tests without a member may pass a
+	// reader that has no metadata.
+	if m.member != nil {
 		m.restored = r.Meta().Restored
 	}
 	m.setHeld(flags&flagHeld != 0)
@@ -201,8 +207,8 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
-	// In a backup from snapshot.HoldExport, the stream has only a header. Read the real snapshot from the attached
-	// file.
+	// With flagInFile, the stream has only a header, and the real snapshot is in an attached file. snapshot.HoldExport
+	// writes backups in this form.
 	if err == nil && flags&flagInFile != 0 {
 		var file io.ReadCloser
 		if file, err = r.OpenFile(format.TypedFile); err != nil {
@@ -215,7 +221,9 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 		flags |= held
 	}
 	state := m.app.state.zero()
-	var encoded bytes.Buffer // filled only for the check against other programs
+	// encoded receives a copy of the state's bytes, but only if we have to check that members on other releases can
+	// decode them.
+	var encoded bytes.Buffer
 	switch {
 	case err != nil:
 	case flags&flagOwnSnapshot == 0 && check && len(m.others.list) > 0:
@@ -245,8 +253,8 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
 		var events []feedEvents
-		// If the state has its own CheckBackup method, the backup was not restored into it, so it has no events to
-		// check.
+		// Collect the backup's events, to check that the other members can decode them. That is impossible if the
+		// user's state type has a CheckBackup method: it was called instead of Restore, so the state was not loaded.
 		if _, checksItself := state.(fsm.BackupChecker); !checksItself {
 			events = m.app.eventsOf(state)
 		}
@@ -309,8 +317,8 @@ type stateReader struct {
 
 func (r stateReader) Read(p []byte) (int, error) { return r.rest.Read(p) }
 
-// Files returns the names of the user's files. It omits the internal file into which snapshot.HoldExport moves the
-// snapshot's stream.
+// Files returns the names of the files that the user's code has attached to the snapshot. It hides format.TypedFile,
+// which belongs to this library.
 func (r stateReader) Files() []string {
 	return slices.DeleteFunc(r.SnapshotReader.Files(), func(name string) bool { return name == format.TypedFile })
 }

@@ -22,13 +22,15 @@ import (
 type stateType struct {
 	goType reflect.Type
 	own    *ownCodec // nil for the default codec
-	// packed encodes and decodes the state. If the state has its own Snapshot method, packed is only used to read
-	// snapshots from before that method was added.
+	// packed encodes and decodes the state. If the user's state type has a Snapshot method, packed only reads old
+	// snapshots, from releases that did not have that method yet.
 	packed *pack.Type
 	// unfit is the reason why package pack can't encode the state's type, or nil. If it is set, packed must not be
 	// used.
-	unfit       error
-	maps        [][]int    // index paths of the map fields, which are never nil; an empty path is S itself
+	unfit error
+	// maps holds the reflect index path of each map field of the state. An empty path means that the state itself is a
+	// map. makeMaps keeps these maps allocated.
+	maps        [][]int
 	inspected   *pack.Type // used to find data that snapshots would lose
 	rebuild     func(any)  // set by Rebuild, or nil
 	savesItself bool
@@ -61,8 +63,8 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	if t.rollback = newRollbackPlan(t.goType, t.rebuild != nil); !o.atomic {
 		return t, nil
 	}
-	// An atomic state may keep its indexes in unexported Maps. Add them to t.maps, so that they too are allocated in
-	// advance and are read-only in queries.
+	// With [Atomic], the state may also have unexported [Map] fields, typically for indexes. Add them to t.maps, so
+	// that they are allocated in advance and are read-only in queries, like exported Maps.
 	for _, at := range t.rollback.tables {
 		if !slices.ContainsFunc(t.maps, func(index []int) bool { return slices.Equal(index, at) }) {
 			t.maps = append(t.maps, at)
@@ -106,7 +108,8 @@ func (t *stateType) compile() (err error) {
 	return t.unfit
 }
 
-// mapsOf returns the exported Go maps and Maps in t, and in the structs that are part of it.
+// mapsOf returns the index paths of the exported fields of t that are a Go map or a [Map]. It also searches nested
+// structs.
 func mapsOf(t reflect.Type, at []int) (all [][]int) {
 	switch {
 	case t.Kind() == reflect.Map, pack.IsTable(t):
@@ -129,7 +132,6 @@ func fieldOf(s any, index []int) reflect.Value {
 	return v
 }
 
-// zero returns a pointer to a new zero value.
 func (t *stateType) zero() any { return reflect.New(t.goType).Interface() }
 
 func (t *stateType) empty() any {
@@ -160,8 +162,8 @@ func (t *stateType) derive(s any) {
 	}
 }
 
-// makeMaps replaces nil maps by empty ones. Otherwise the first command to use a newly added Go map would panic on
-// every member, and entries set through a copy of a Map would be lost.
+// makeMaps allocates the state's map fields that are still nil. Writing to a nil Go map would panic on every member. An
+// unallocated [Map] would not share its entries with copies of the field, so writes through a copy would be lost.
 func (t *stateType) makeMaps(s any) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
@@ -181,9 +183,11 @@ func (t *stateType) setReadOnly(s any, readOnly bool) {
 	}
 }
 
-// draft captures the state s in a partly encoded form, which is finished when it is saved. It omits empty map fields,
-// which makeMaps recreates after decoding. So an older program can read a state with a newly added map, as long as that
-// map is empty.
+// draft quickly captures the state s for a snapshot or a digest. The slow part of the encoding is left to the result's
+// Save method.
+//
+// Empty map fields are omitted, and makeMaps recreates them after decoding. So an older release can read a state with a
+// newly added map, as long as that map is empty.
 func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	shallow := t.zero()
 	fieldOf(shallow, nil).Set(fieldOf(s, nil))
@@ -194,7 +198,8 @@ func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	}
 	if t.own != nil {
 		b, err := t.own.marshal(shallow)
-		b = bytes.Clone(b) // the codec may use its buffer again
+		// Copy the bytes, because the user's codec may reuse its buffer.
+		b = bytes.Clone(b)
 		check := func(context.Context) error { return t.own.unmarshal(bytes.Clone(b), t.zero()) }
 		return encodedState{pack.Finished(b), check}, err
 	}
@@ -217,10 +222,14 @@ func (t *stateType) decode(r io.Reader, s any) error {
 	return t.own.unmarshal(b, s)
 }
 
-// digestZeros decides whether state digests include zero fields that marshal themselves, such as a decimal. Normally
-// they do, as in release 6 of this library. But an upgraded member that adds such a field would then seem to have
-// diverged, so the fields are omitted while the members' schemas differ. They are never omitted while a member has
-// published no schema, because that member may run release 6.
+// digestZeros decides whether the hash of the state covers zero-valued fields that have a MarshalBinary method, such as
+// decimals.
+//
+// Normally it does. But while members run different releases of the application, such fields are left out. Otherwise a
+// release that adds one would seem to have diverged.
+//
+// Release 6 of this library always hashes these fields. So they stay included if any member has published no schema,
+// because that member may run release 6.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

@@ -27,20 +27,21 @@ func (m *machine) NeedsTrial(cmd []byte) bool {
 	return m.app.atomic && bytes.HasPrefix(cmd, []byte(commandMagic))
 }
 
-// maxRefusalBytes limits the size of a dry run's error reply that is stored in the command's log entry. A larger reply
-// is left out, and the members run the command themselves.
+// maxRefusalBytes limits the size of an error reply in a log entry. If a command fails when it is test-run before being
+// proposed, its entry normally carries the error. A larger error is left out, and each member runs the command itself.
 const maxRefusalBytes = 4 << 10
 
-// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose. That command is marked as
-// atomic if all members can roll it back.
+// Try implements bridge.Trier. It test-runs cmd, rolls it back, and returns the command to propose. That command is
+// marked as atomic if all members support rollback.
 //
-// If the method returns an error in the dry run, the entry carries that error. Members store it under the idempotency
-// key, and don't call the method. So a fix that turns a panic into an error can be rolled out while clients keep
-// sending the bad request: members without the fix never run it.
+// If the test run returns an error, the proposed entry includes the error. Members then use it as the result, also for
+// retries, and don't run the command. This matters while rolling out a fix that turns a panic into an error: members
+// without the fix would still panic if they ran the command.
 func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
-		// Skip the dry run for an unknown command. The leader rejects it before appending it; see [machine.Gate].
+		// This program does not know the command, so it can't test it for panics. Pass it on unchanged: the leader
+		// rejects unknown commands in [machine.Gate].
 		return cmd, nil
 	}
 	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
@@ -65,9 +66,9 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	if atomic {
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
-	// The dry run has panicked. If the idempotency key is known, this is a retry, and the panic may only come from
-	// running the command twice. Propose the retry anyway, so that it gets the stored result of the first attempt,
-	// unless the key expires before the commit.
+	// The command has panicked when it was test-run. If its idempotency key was used before, the command is a retry,
+	// and may have panicked only because it ran a second time. Propose it anyway: applying it returns the first
+	// attempt's stored result, provided that the key has not expired by then.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {
@@ -79,8 +80,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return recorded, m.refuse(command, p, c.keyed)
 }
 
-// proposal returns the bytes to propose: cmd, encoded again with the given atomic flag and refusal, the error reply of
-// its dry run. c is the decoded form of cmd.
+// proposal returns cmd with its atomic flag and its precomputed error reply (refusal) set to the given values. c must
+// be the decoded form of cmd.
 func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	if c.atomic == atomic && c.refusal == nil && refusal == nil {
 		return cmd
@@ -89,9 +90,9 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
-// BeforeTrial returns cmd without the atomic flag and the error reply that its dry run may have added. That lets a
-// client session recognize a retry even if the two dry runs had different results. A command of an application without
-// [Atomic] is returned unchanged.
+// BeforeTrial returns cmd without the parts that [machine.Try] may add before proposing it: the atomic flag, and a
+// precomputed error reply. These parts can differ between two attempts of the same request, so client sessions must
+// ignore them to recognize a retry.
 func (m *machine) BeforeTrial(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
@@ -110,8 +111,9 @@ func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	return err
 }
 
-// alarmLead is how far the entry's time is advanced for a second dry run of an alarm. The real entry gets a slightly
-// later time than the first dry run, and work that is due by then could panic too.
+// alarmLead is how far ahead an alarm is tested for panics. Before its command is proposed, it is test-run twice: at
+// the current time, and alarmLead later. The real entry gets a slightly later timestamp, so it may handle more work
+// than the first run did.
 const alarmLead = 50 * time.Millisecond
 
 // trialResult is the outcome of a command's dry run.
@@ -119,7 +121,7 @@ type trialResult struct {
 	// refusal is the reply if the method has returned an error, and otherwise nil.
 	refusal []byte
 	panic   *trialPanic
-	// keyKnown is set if a command has already run with the same key.
+	// keyKnown is true if a command with the same idempotency key may have been applied already.
 	keyKnown bool
 }
 
@@ -127,10 +129,12 @@ type trialResult struct {
 // writing.
 func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
 	if m.torn || m.Ended() {
-		// Skip the dry run. After a panic or the group's deletion, this machine runs no more commands.
+		// Don't run the command. An earlier command has panicked or the group was deleted, so this state machine
+		// applies nothing more.
 		return r
 	}
-	// More entries may have been applied while the call waited for the lock.
+	// Advance the entry's index and time to follow the last applied command. More commands may have been applied while
+	// the caller waited for the lock.
 	if e.Index = max(e.Index, m.latestIndex+1); e.Time.Before(m.latest) {
 		e.Time = m.latest
 	}
@@ -145,8 +149,8 @@ func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r tria
 	return r
 }
 
-// keyTimeLeft returns for how long the group still remembers the key of a command. The result is negative if the command
-// has no key, or if no command with its key has run within the time for which keys are kept.
+// keyTimeLeft returns for how much longer the group remembers the idempotency key of c. The result is negative if c has
+// no key, or if the key is unused; see [keyStore.timeLeft].
 func (m *machine) keyTimeLeft(c *envelope, now time.Time) time.Duration {
 	if !c.keyed {
 		return -1
@@ -213,7 +217,8 @@ func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
 	}
 }
 
-// RunningCommand tells the member which committed command has panicked. The index is 0 if the panic was elsewhere.
+// RunningCommand returns the command that was being applied, so that the member can name it after a panic. The index is
+// 0 if no command was being applied.
 func (m *machine) RunningCommand() (index raft.Index, name, argument string) {
 	c, command := m.lookUp(m.running.Data)
 	if command == nil {
@@ -225,7 +230,8 @@ func (m *machine) RunningCommand() (index raft.Index, name, argument string) {
 // argumentText returns the beginning of an encoded argument, on one line. It prefers JSON, which shows the values
 // behind pointers.
 func (m *method) argumentText(arg []byte) (text string) {
-	defer func() { // the argument's own methods may panic
+	// Fall back to hexadecimal if one of the argument's methods, such as MarshalJSON, panics.
+	defer func() {
 		if recover() != nil {
 			text = shorten(fmt.Sprintf("0x%x", arg))
 		}

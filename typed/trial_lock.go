@@ -9,8 +9,8 @@ import (
 // ends. A slow query or command may hold the lock, and sync.RWMutex.Lock can't be canceled.
 type trialLock struct {
 	once sync.Once
-	// turn is a semaphore. It is taken while a trial runs, or while a goroutine waits for the machine's lock on behalf
-	// of a trial. So a state machine that hangs costs one goroutine, however many callers give up.
+	// turn is a semaphore that lets only one caller at a time hold or wait for the state machine's lock. A canceled
+	// wait leaves a goroutine blocked on that lock, so this limits a hung state machine to one leaked goroutine.
 	turn chan struct{}
 }
 

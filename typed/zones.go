@@ -6,12 +6,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Release 6 of this library decodes a wrapper of time.Time in the machine's local zone, and later releases use a fixed
-// offset. Calendar arithmetic can differ between the two. An entry must have the same effect on all members and in
-// every replay. So members use local zones for an entry if any voter in its configuration may run release 6.
+// This file keeps time zones compatible with release 6 of this library. That release decodes types that wrap a
+// time.Time into the local time zone, whereas later releases use a fixed UTC offset. Date arithmetic can differ between
+// the two, which would make members diverge. So all members use the local zone as long as the applied configuration has
+// a voter that may run release 6.
 
-// followZones decides for a new configuration whether wrappers of time.Time are decoded in the local zone
-// (m.localTimes). They are while any voter may run release 6 of this library, which decodes them that way.
+// followZones updates m.localTimes for a new configuration. Release 6 of this library decodes types that wrap a
+// time.Time into the local time zone. While any voter may run that release, this member does the same, so that their
+// states don't diverge.
 func (m *machine) followZones(c *raft.Configuration) {
 	local := m.id != "" && slices.ContainsFunc(c.Voters, func(p raft.Peer) bool {
 		return !hasSchema(c, p.ID)
@@ -20,8 +22,8 @@ func (m *machine) followZones(c *raft.Configuration) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.localTimes = local
-		// Convert the zones of the times that are already in the state. Otherwise this state would differ from one that
-		// is later restored from a snapshot.
+		// Apply the new time zone rule to the times that are already in the state. Otherwise this member would differ
+		// from one that restores the same state from a snapshot.
 		m.app.state.setLocalTimes(m.state, local)
 	}
 }

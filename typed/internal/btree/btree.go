@@ -23,8 +23,11 @@ type Tree struct {
 	// snapshot or an iteration, and are copied first.
 	generation uint64
 
-	frozen atomic.Bool  // Freeze was called in this generation
-	ranged atomic.Bool  // Range was called in this generation
+	// frozen is true if Freeze was called since t.generation last changed, so a snapshot shares the current nodes.
+	frozen atomic.Bool
+	// ranged is true if Range was called since t.generation last changed, so an iteration may be reading the current
+	// nodes.
+	ranged atomic.Bool
 	ranges atomic.Int64 // number of Range calls in progress
 
 	// journal records each change of an entry. It is nil unless the changes may have to be undone.

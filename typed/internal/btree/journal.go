@@ -1,7 +1,7 @@
 package btree
 
-// Journal records the changes of some trees, so that they can be undone. The cost depends on the number of changes
-// only. A frozen snapshot would do the same job, but would make every command copy a path of nodes.
+// Journal is an undo log for one or more trees. Its cost depends only on the number of changes. Rolling back to a
+// copy-on-write snapshot would work too, but then every command would copy all nodes from the root to a leaf.
 type Journal struct {
 	trees   []*Tree
 	changes []change
