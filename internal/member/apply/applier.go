@@ -29,13 +29,15 @@ const (
 // com.alipay.sofa.jraft.core.FSMCallerImpl.
 type Applier struct {
 	machine fsm.StateMachine
-	// The next four fields are the optional interfaces of machine. Each is nil if machine does not implement it.
+	// The next four fields are the optional interfaces of the state machine. Each is nil if the state machine does not
+	// implement it.
 	durable fsm.Durable
 	batcher fsm.BatchApplier
 	leader  fsm.LeaderWatcher
 	watcher fsm.ConfigurationWatcher
 	typed   typedMachine // nil unless the state machine is of package typed
-	witness bool         // see [NewWitness]
+	// witness is true if the member has no state machine, and applies only configuration entries. See [NewWitness].
+	witness bool
 
 	// Progress, if set, is called for every entry, before its waiter is notified.
 	Progress func(applied raft.Index)
@@ -43,41 +45,50 @@ type Applier struct {
 	// applied.
 	Halted func() error
 	// Claim, if set, is called before each waiter is notified. If it returns false, the applier skips the notification,
-	// because somebody else has taken over the waiter.
+	// because the caller of [Runner.Stop] will notify the waiter instead.
 	Claim func() bool
 	// Stage creates temporary storage for a backup that arrives through the log. If it is nil, such entries fail the
 	// member.
 	Stage func() (Staged, error)
-	// Try, if set, is called at each entry at which a trial restore ([Trial]) is possible. It returns nil unless it has
-	// performed the trial.
+	// Try, if set, is called at each log entry at which this member could test-restore a backup (see [Trial]). It
+	// returns the result of the test, or nil if it ran none.
 	Try func(Trial) *Verdict
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())
-	// Compare, if set, is called when a comparison of the members' states begins. pin is nil if this member can't take
-	// part.
+	// Compare, if set, is called when the members are to compare digests of their states at the given index. The
+	// function pin captures this member's state for hashing. It is nil if this member can't take part.
 	Compare func(at raft.Index, pin PinDigest)
-	// Version is the version of the state machine. The applier fails at an entry that gives the group a later version.
+	// Version is the application version that this member's state machine implements. The applier fails if a
+	// configuration entry upgrades the group to a later version.
 	Version uint32
 
 	applied raft.LogID
-	kept    raft.Index         // the last index whose effect the state machine has, see Begin
-	members raft.Configuration // the configuration in effect at applied
-	time    time.Time          // the latest timestamp of all entries up to applied, see setTime
-	bytes   int64              // the value of AppliedBytes
-	done    int                // how many entries of the current Apply were applied
-	at      raft.Index         // the entry that user code works on, for error messages
-	fault   error              // once this is set, nothing more is applied
+	// kept is the index of the last entry that is reflected in the state machine. After a restart, a durable state
+	// machine may be ahead of the applier; see [Applier.Begin].
+	kept raft.Index
+	// members is the group's configuration as of the last applied entry.
+	members raft.Configuration
+	// time is the highest timestamp of all applied entries. See setTime.
+	time time.Time
+	// bytes is the total encoded size of the entries applied since startup.
+	bytes   int64
+	done    int        // how many entries of the current Apply were applied
+	at      raft.Index // the entry that user code works on, for error messages
+	fault   error      // once this is set, nothing more is applied
 	batch   fsm.Batch
 	history history
 	ledger  Ledger
 	staging staging
-	// restored is the value of [raft.SnapshotMeta].Restored as of the last applied entry.
+	// restored is the log index at which a backup was last restored, or 0. Snapshots record it as
+	// [raft.SnapshotMeta].Restored.
 	restored raft.Index
-	offered  raft.Index // the index of the last comparison that was passed to Compare
-	trying   bool       // a call of Try is in progress
+	// offered is the last log index that was passed to the Compare callback. It prevents a second call for that index.
+	offered raft.Index
+	// trying is true while the Try callback is test-restoring a backup.
+	trying bool
 
 	// batchEnd is the index of the last command of the latest batch, for error messages.
 	batchEnd raft.Index
@@ -165,7 +176,7 @@ func (a *Applier) refusal() error {
 	return &raft.Error{Op: "apply", Outcome: raft.Committed, Err: err}
 }
 
-// batches reports whether the entry belongs in a batch.
+// batches reports whether e is applied through the state machine's ApplyBatch method, rather than on its own.
 func (a *Applier) batches(e *raft.Entry) bool {
 	return a.batcher != nil && isCommand(e) && e.Index > a.kept
 }
@@ -196,7 +207,8 @@ func (a *Applier) applySingly(entries []raft.Entry, waiters []Waiter) {
 func (a *Applier) applyOne(e *raft.Entry) (value any, ok bool) {
 	switch {
 	case a.witness && e.Kind != raft.EntryConfiguration:
-	case e.Kind == raft.EntryCommand && e.Index <= a.kept: // the state machine applied it before the restart, so nobody waits
+	// Skip a command that a durable state machine already applied before the restart. No caller waits for its result.
+	case e.Kind == raft.EntryCommand && e.Index <= a.kept:
 	case e.Kind == raft.EntryCommand:
 		value = a.machine.Apply(*e)
 		a.kept = e.Index
@@ -240,7 +252,8 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			break
 		}
 		if entries[size].Index != entries[0].Index+raft.Index(size) {
-			break // the next call reports the gap
+			// The indexes have a gap. End the batch here; applying the next entry will report the error.
+			break
 		}
 		if entries[size].Kind == raft.EntrySession && !a.admit(size, &entries[size]) {
 			break
@@ -270,7 +283,9 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			a.advance(&entries[i], a.batch.Result(i), waiters[i])
 		}
 	}
-	finished = true // set last: a panic while notifying waiters loses results, and must fail the member
+	// Set this flag last, so that the deferred check also fails the member if notifying a waiter panics. Such a panic
+	// loses the remaining results.
+	finished = true
 }
 
 // checkNext reports whether e is the next entry, and fails the member if it is not. Skipping or repeating an entry
@@ -334,9 +349,9 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 	a.fault = a.locatePanic(panicked)
 }
 
-// ErrNotKept is the error of [Applier.Answer] if a command was applied so long ago that its result is no longer kept.
-// Unlike [ErrNoResult], it does not prove that a session's command took effect, because the session may have expired
-// first.
+// ErrNotKept is the error of [Applier.Answer] if an entry was applied so long ago that its result is no longer cached.
+// Unlike [ErrNoResult], it does not prove that the state machine executed the command: the lost result may have been a
+// rejection because the client's session had expired.
 var ErrNotKept = errors.New("the command was applied, but its result is no longer available")
 
 // Answer notifies a waiter whose command may have been applied already. That happens when a command

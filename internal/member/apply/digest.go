@@ -19,9 +19,9 @@ import (
 // of [Applier].Compare.
 type PinDigest func() (fsm.Saver, error)
 
-// offerDigest calls Compare once for each pending state comparison. exact means that the entry that began the
-// comparison was applied just now. Otherwise the state may already be past that entry, for instance after a snapshot
-// was restored.
+// offerDigest calls a.Compare if the configuration has a new request to compare digests of the members' states. The
+// argument is true if the entry with that request was applied just now. Otherwise, as after restoring a snapshot, the
+// state may be past that entry, and this member provides no digest.
 func (a *Applier) offerDigest(exact bool) {
 	at := a.members.Verification.Pending
 	if at <= a.offered || a.Compare == nil {

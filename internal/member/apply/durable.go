@@ -41,8 +41,9 @@ func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 // NeedsState reports whether Restore would read the state in a snapshot, and not only its
 // configuration and sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
-	// If the state machine's index lies between the snapshot's last command and its last entry, no command can have
-	// produced that index. The state may then be a backup that an interrupted trial restore ([Trial]) has left behind.
+	// The entries after meta.State, up to meta.Last, contain no command, so a state machine normally never reports an
+	// index between the two. If it does, the member may have crashed while test-restoring a backup ([Trial]), and the
+	// state can't be trusted.
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
 	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }

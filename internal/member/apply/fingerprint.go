@@ -11,20 +11,27 @@ import (
 // shows whether the result is safe to encode, whether the encoding is lossless, and whether the result has changed
 // since. It is meaningful only within this process.
 type fingerprint struct {
-	sum   uint64 // equal for equal values of the same type
-	bytes int    // roughly how much memory the value holds
+	// sum is a hash of the value. Equal values of the same type have equal hashes.
+	sum   uint64
+	bytes int // roughly how much memory the value holds
 
-	cyclic  bool // the value refers to itself, so gob would overflow the stack and crash
-	guarded bool // a part of the value has a lock, and was not read
+	cyclic bool // the value refers to itself, so gob would overflow the stack and crash
+	// guarded is true if a struct within the value was not hashed, because it contains a lock or an atomic, and so may
+	// be in concurrent use.
+	guarded bool
 	huge    bool // the value exceeds the limits, so sum is meaningless
-	// varied is false if the value has only booleans, integers and strings, in exported fields of types without
-	// methods. Gob then treats all values of the type alike.
+	// varied is true if gob might encode some values of this type losslessly, but not others. It is false if the value
+	// has only booleans, integers and strings, in exported fields of types without methods.
 	varied bool
 }
 
 const (
-	maxResultValues = 1 << 20 // bounds the time; a shared part is visited once for each reference
-	maxResultDepth  = 10_000  // bounds the stack, here and in gob
+	// maxResultValues limits how many nested values are visited to hash one result, which bounds the time taken. A
+	// value that is referenced several times counts each time.
+	maxResultValues = 1 << 20
+	// maxResultDepth limits how deeply a result may be nested, so that neither hashing nor gob encoding overflows the
+	// stack.
+	maxResultDepth = 10_000
 )
 
 var (
@@ -43,7 +50,8 @@ func fingerprintOf(value any) fingerprint {
 type walker struct {
 	fingerprint
 	values int
-	path   map[reference]int // the references that lead to the current value, with their depths
+	// path detects cycles. It maps each pointer, map or slice between the root and the current value to its depth.
+	path map[reference]int
 }
 
 // reference identifies a pointer, map or slice.
@@ -152,7 +160,9 @@ func (w *walker) fields(v reflect.Value, depth int) (sum uint64) {
 	for i := range t.NumField() {
 		if !t.Field(i).IsExported() {
 			if w.varied = true; isProtobuf(t) {
-				continue // skip protobuf's caches, which change when the caller sends the message
+				// Skip the unexported fields of a protobuf message. They include caches that change when the message is
+				// marshaled.
+				continue
 			}
 		}
 		sum = mix(sum, w.walk(v.Field(i), depth))

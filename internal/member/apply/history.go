@@ -3,20 +3,25 @@ package apply
 import "github.com/jraft-go/jraft/raft"
 
 const (
-	// keptResults is how many results are kept for forwarded commands whose log position is still unknown. On a busy
-	// machine, the leader's reply can arrive after a whole replication window of small entries has been applied.
-	keptResults  = 1 << 15
-	firstResults = 1 << 4  // the initial size of the ring
-	spareResults = 1 << 12 // the largest ring that is kept for reuse
+	// keptResults limits how many recent results are cached. A follower may apply a forwarded command before the
+	// leader's reply says which entry it is, and must then look the result up. The limit is high because a busy
+	// follower may apply a whole replication window of small entries before that reply arrives.
+	keptResults = 1 << 15
+	// firstResults is the initial size of the ring buffer that caches recent results.
+	firstResults = 1 << 4
+	// spareResults is the largest size at which the ring buffer of results stays allocated while caching is off.
+	spareResults = 1 << 12
 	keptRuns     = 64
 )
 
 // history remembers the terms of recently applied entries and, while KeepResults is on, their results.
 type history struct {
 	keeping bool
-	ring    []kept     // indexed by log index modulo its length; allocated on demand
-	lo, hi  raft.Index // the ring holds exactly lo..hi, and is empty if lo > hi
-	runs    []run      // the terms of recent entries, oldest first; at most keptRuns
+	// ring caches recent results, with that of log index i at ring[i%len(ring)]. It is allocated on demand.
+	ring []kept
+	// lo and hi are the first and the last log index whose result is cached. The cache is empty if lo > hi.
+	lo, hi raft.Index
+	runs   []run // the terms of recent entries, oldest first; at most keptRuns
 }
 
 type kept struct {
@@ -24,7 +29,7 @@ type kept struct {
 	value any
 }
 
-// run is a sequence of applied entries with the same term, from first up to the next run.
+// run records the first index and the term of a range of applied entries that all have the same term.
 type run struct {
 	first raft.Index
 	term  raft.Term
@@ -38,7 +43,8 @@ func (h *history) keep(on bool) {
 		h.ring = nil
 	case !on && h.keeping:
 		for i := h.lo; i <= h.hi; i++ {
-			*h.at(i) = kept{} // release the user's values
+			// Clear the slot, so that the cached result can be garbage collected.
+			*h.at(i) = kept{}
 		}
 	}
 	if h.keeping != on {
@@ -49,7 +55,7 @@ func (h *history) keep(on bool) {
 
 func (h *history) at(i raft.Index) *kept { return &h.ring[i%raft.Index(len(h.ring))] }
 
-// grow doubles the ring.
+// grow doubles the size of the ring buffer of cached results.
 func (h *history) grow() {
 	old := *h
 	h.ring = make([]kept, 2*len(old.ring))
@@ -87,7 +93,7 @@ func (h *history) begin(r run) {
 	h.runs = append(h.runs, r)
 }
 
-// jump records that a snapshot has replaced the entries from next up to last.
+// jump records that the entries in the range [next, last.Index] were skipped by restoring a snapshot.
 func (h *history) jump(next raft.Index, last raft.LogID) {
 	if h.keeping {
 		h.keep(false)
@@ -105,9 +111,9 @@ func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) 
 			break
 		}
 		term = r.term
-		// The terms of the entries that a snapshot has replaced are unknown, but no later than the term of the
-		// snapshot's last entry. If the command was appended in that same term, one leader wrote both entries, so the
-		// snapshot covers the command (§5.3, Log Matching).
+		// Term 0 stands for entries that a snapshot has replaced. Their terms are unknown, but at most the term of the
+		// snapshot's last entry. If the requested entry has exactly that term, the same leader wrote it, so the
+		// snapshot includes it (§5.3, Log Matching). If it has a later term, the snapshot can't include it.
 		if term == 0 && i+1 < len(h.runs) && h.runs[i+1].term <= at.Term {
 			term = h.runs[i+1].term
 		}

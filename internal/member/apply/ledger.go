@@ -10,23 +10,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Ledger tells readers of the log whether an applied entry took effect, where the entry alone does not show that: a
-// command of a session may have been a duplicate, and the last chunk of a backup may have been rejected. It stores only
-// the rare outcomes. It may be read concurrently with its applier.
+// Ledger lets readers of the log find out whether an applied entry took effect. The entry alone does not always show
+// that: a command may have been skipped as a duplicate, and a backup may have been rejected. To stay small, the Ledger
+// stores only the indexes of skipped commands and of successful restores. It may be read while the applier is running.
 type Ledger struct {
-	mu     sync.RWMutex
-	after  raft.Index   // the ledger has no information about the entries up to this index
-	listed []raft.Index // skipped commands and completed restores, ascending
+	mu    sync.RWMutex
+	after raft.Index // the ledger has no information about the entries up to this index
+	// listed holds, in ascending order, the indexes of the commands that were not executed (such as duplicates), and of
+	// the entries that completed the restore of a backup.
+	listed []raft.Index
 }
 
-// maxListed bounds a ledger to 1 MiB.
+// maxListed limits the number of log indexes in Ledger.listed, so that they take at most 1 MiB.
 const maxListed = 1 << 17
 
-// Ledger returns the applier's ledger.
+// Ledger returns the applier's record of which applied entries took effect.
 func (a *Applier) Ledger() *Ledger { return &a.ledger }
 
-// note records that the entry at i was a skipped command or a completed restore. Call it before the entry counts as
-// applied.
+// note records that the entry at index i had an unusual outcome: its command was not executed (a duplicate, for
+// instance), or it completed the restore of a backup. Call note before the applied index advances to i.
 func (l *Ledger) note(i raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,7 +39,7 @@ func (l *Ledger) note(i raft.Index) {
 	l.listed = append(l.listed, i)
 }
 
-// restart clears the ledger, because a snapshot has replaced the entries up to after.
+// restart forgets all recorded outcomes, because a snapshot has replaced the entries up to the given index.
 func (l *Ledger) restart(after raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,8 +57,9 @@ func (l *Ledger) lookup(i raft.Index) (noted bool, err error) {
 	return noted, nil
 }
 
-// Command returns the command that was passed to the state machine for an applied entry, or false if there was none.
-// The error wraps [raft.ErrCompacted] if that is no longer known, or if the entry replaced the state.
+// Command returns the command that the state machine executed for the applied entry e, or false if it executed none.
+// The error wraps [raft.ErrCompacted] if the entry is too old for its outcome to be known, or if the entry restored a
+// backup.
 func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error) {
 	switch e.Kind {
 	case raft.EntryCommand:
@@ -80,7 +83,8 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 	return command, false, nil
 }
 
-// takeSession calls [sessions.take] for the entry at index i, and records a skipped command in the ledger.
+// takeSession updates the client session table for the entry at index i, and returns the result of [sessions.take]. If
+// the entry's command must not be executed, for instance as a duplicate, takeSession records that in the [Ledger].
 func (a *Applier) takeSession(i raft.Index, c *message.Session) *settled {
 	known := a.sessions.take(a.asSent(c))
 	if known != nil && c.Op == message.SessionCommand {

@@ -15,7 +15,7 @@ type Panic struct {
 	Where string // what was running, for instance "the state machine at index 7"
 	Cause error
 	Stack []byte
-	// Detail says more about the entry that Where names, or is empty.
+	// Detail optionally describes the log entry that caused the panic, for instance by the name of its command.
 	Detail string
 	// Argument describes the argument of the command that panicked, shortened if necessary. It is empty if the argument
 	// is unknown.
@@ -58,8 +58,8 @@ func (p *Panic) summary() string {
 // Unwrap returns the panic's value as an error.
 func (p *Panic) Unwrap() error { return p.Cause }
 
-// ForCallers returns the error that callers get when the member has failed with fault. Its text omits the argument of a
-// command that panicked. That argument is one client's data, and a service may pass the error on to other clients.
+// ForCallers converts the member's fatal error into the form that is returned to callers. If a command panicked, the
+// text omits the command's argument: it is one client's data, and a service may show the error to other clients.
 func ForCallers(fault error) error {
 	if p, ok := errors.AsType[*Panic](fault); ok && p.Argument != "" {
 		return withoutArgument{fault, p.summary()}
@@ -79,7 +79,7 @@ func (e withoutArgument) Error() string { return e.text }
 func (e withoutArgument) Unwrap() error { return e.fault }
 
 // locatePanic returns the error for a panic of the state machine. The error names the entry, or else the batch, that
-// caused the panic. locatePanic must be called by the deferred function.
+// caused the panic. Call it from the deferred function that recovers the panic, so that it can capture the stack.
 func (a *Applier) locatePanic(panicked any) *Panic {
 	at, detail, argument := a.at, "", ""
 	if a.batchEnd > a.at {

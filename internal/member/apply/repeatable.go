@@ -1,7 +1,7 @@
 package apply
 
-// Repeatable reports whether a session would still return a result equal to value after a restart. It returns false for
-// an error of which a session stores only the text.
+// Repeatable reports whether a command's result can be stored losslessly in a client session, so that a retry gets an
+// equal value even after a restart. It returns false for an error if only the error's text can be stored.
 func Repeatable(value any) bool {
 	r := resultOf(value)
 	return r.encoded != nil && r.encoded[0] != resultError

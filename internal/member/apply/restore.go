@@ -19,19 +19,22 @@ type Staged interface {
 	// Verify reads the whole backup. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if the data is not a
 	// backup of this group. Any other error concerns only this member.
 	Verify() error
-	Snapshot  // usable after Verify
+	// The methods of Snapshot may be used only after Verify has succeeded.
+	Snapshot
 	io.Closer // discards the backup
 }
 
-// RestoringError means that no snapshot can be taken, because a backup is being staged. A snapshot would not contain
-// the staged chunks, and the log entries that contain them might then be compacted. It wraps [raft.ErrBusy].
+// RestoringError means that no snapshot can be taken, because a backup is still arriving in chunks through the log. A
+// snapshot would not contain the chunks received so far, yet would allow their log entries to be compacted. It wraps
+// [raft.ErrBusy].
 type RestoringError struct {
-	ID     uint64     // identifies the restore
-	First  raft.Index // the first entry of the restore
-	Newest raft.Index // the last entry of the restore that was applied
+	ID    uint64     // identifies the restore
+	First raft.Index // the first entry of the restore
+	// Newest is the log index of the most recently stored chunk of the backup.
+	Newest raft.Index
 }
 
-// Error returns a text with the index of the first entry.
+// Error says that a restore is in progress, and at which log index it began.
 func (r *RestoringError) Error() string {
 	return fmt.Sprintf("%v: a restore of a backup is in progress since entry %d; try again later",
 		raft.ErrBusy, r.First)
@@ -40,30 +43,31 @@ func (r *RestoringError) Error() string {
 // Unwrap returns [raft.ErrBusy].
 func (r *RestoringError) Unwrap() error { return raft.ErrBusy }
 
-// ErrRestoreEnded is the result of a chunk that does not belong to the backup being staged.
+// ErrRestoreEnded is the result of a log entry whose backup chunk does not continue the restore in progress.
 var ErrRestoreEnded = errors.New("restore aborted or superseded")
 
-// staging is the state of the backup that is being staged.
+// staging tracks a backup that is being reassembled from chunks in log entries.
 //
-// Invariant: it depends only on the log, so it is the same on every member. It is also the same after a restart,
-// because no snapshot is taken between the first and the last entry of a restore, so all of them are applied again.
+// Invariant: this state depends only on the log, so it is the same on every member. A restart rebuilds it: no snapshot
+// is taken between the first and the last chunk, so all the chunks are replayed.
 type staging struct {
 	RestoringError
-	term   raft.Term // the term of the restore's first entry
-	next   uint32    // the number of the next chunk
-	bytes  uint64
-	sum    hash.Hash32 // the checksum of the chunks so far
-	backup Staged      // nil if nothing is staged
-	// done is the ID of the last restore that was completed here. A member that has started from a later snapshot does
-	// not know this ID, so the field must affect only the result of an entry, never the state.
+	term  raft.Term // the term of the restore's first entry
+	next  uint32    // the number of the next chunk
+	bytes uint64
+	sum   hash.Hash32 // the checksum of the chunks so far
+	// backup stores the chunks received so far. It is nil if no restore is in progress.
+	backup Staged
+	// done is the ID of the last completed restore, so that a duplicate of its final chunk is reported as a success.
+	// Snapshots don't store the ID, so it can differ between members, and must never affect the replicated state.
 	done uint64
 }
 
-// stage stages a chunk of a backup. It returns the entry's result: nil, or an error that is the same on every member.
-// ok is false if this member has failed.
+// stage appends the backup chunk in e to temporary storage, and restores the backup after its last chunk. The result is
+// nil, or an error that is the same on every member. ok is false if this member has failed.
 //
-// A sender repeats a chunk if it did not learn the outcome, so a chunk that is already staged is ignored. A chunk that
-// comes too early is rejected, and its sender repeats the missing chunk and all later ones.
+// A duplicate chunk is ignored, because the sender repeats a chunk whose outcome it did not learn. A chunk that follows
+// a gap is rejected, and the sender then resends from the missing chunk on.
 func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	s := &a.staging
@@ -74,7 +78,9 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	case c.Last && c.ID == s.done:
 		return nil, true
 	case c.Number == 0 && !c.Abandon && e.Index == a.kept:
-		err = errLeftByTrial // only a trial restore can have left the state machine at this index
+		// The state machine reports this entry's index only if the member stopped while test-restoring a backup. It
+		// then contains that backup instead of the real state.
+		err = errLeftByTrial
 	case c.Number == 0 && !c.Abandon && (s.backup == nil || c.ID != s.ID):
 		a.discard()
 		if a.Stage == nil {
@@ -107,7 +113,7 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	return a.replace(e, &c)
 }
 
-// replace replaces the state with the staged backup, which is complete.
+// replace verifies the backup whose last chunk has just arrived, and restores the state machine from it.
 func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any, ok bool) {
 	s := &a.staging
 	defer a.discard()
@@ -121,8 +127,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		known, err = a.readSessions(s.backup)
 	}
 	if err != nil {
-		// Reject the backup only if all members will. If others may be able to read it, for instance because they know
-		// a newer format, this member must fail instead.
+		// Reject the backup only for a defect that every member will find. Otherwise other members may restore it, for
+		// instance because they know a newer format, so this member must fail rather than diverge.
 		foreign := errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrWrongCluster)
 		if foreign && s.intact() {
 			return fmt.Errorf("apply: backup rejected: %w", err), true
@@ -133,8 +139,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	backup := a.placed(s.backup, e.ID())
 	a.time, a.restored = backup.meta.Time, backup.meta.Restored
 	if e.Index > a.kept {
-		// The sender's trial restore has succeeded, so other members will succeed too. If this member can't, it must
-		// fail.
+		// The member that sent the backup has checked that its state machine can read it, so the other members will
+		// restore it. If this member can't, it must fail rather than keep a different state.
 		if err := a.machine.Restore(backup); err != nil {
 			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
 				"group has accepted the backup: check the disk, and start this member with a program that "+
@@ -144,21 +150,24 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		a.kept = e.Index
 	}
 	a.configure(a.members)
-	a.sessions = known // the commands since the backup are undone, and may be applied again
+	// Switch to the backup's client sessions. The restore undoes all later commands, so their retries must not be
+	// treated as duplicates.
+	a.sessions = known
 	s.done = s.ID
 	a.ledger.note(e.Index)
 	return nil, true
 }
 
-// intact reports whether the staged backup reads back as it was written. If so, any defect in it is the same on every
-// member.
+// intact reports whether the local copy of the backup still matches the chunks that came from the log. If it does, any
+// corruption is in the backup itself rather than on this disk, and every member will find it.
 func (s *staging) intact() bool {
 	sum := raft.NewChecksum()
 	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)))
 	return err == nil && uint64(n) == s.bytes && sum.Sum32() == s.sum.Sum32()
 }
 
-// discard discards the staged backup. Files that can't be removed now are removed at the next start.
+// discard deletes the temporary copy of the backup being restored, if any. Files that can't be removed now are removed
+// at the next start.
 func (a *Applier) discard() {
 	if s := &a.staging; s.backup != nil {
 		_ = s.backup.Close()
@@ -166,18 +175,19 @@ func (a *Applier) discard() {
 	}
 }
 
-// restored is a backup as the state machine sees it: a snapshot taken at the entry that completes
-// the restore.
+// restored wraps a backup and overrides its metadata. To the state machine, the backup then looks like a snapshot taken
+// at the log entry that restores it.
 type restored struct {
 	fsm.SnapshotReader
 	meta raft.SnapshotMeta
 }
 
-// placed presents a backup as a snapshot of this group that ends at the entry at.
+// placed wraps a backup so that it looks like a snapshot of this group that ends at the given entry.
 func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 	meta, now := backup.Meta(), a.time
 	if meta.Time.After(a.time) {
-		now = meta.Time // the restored state machine has already seen the backup's later timestamp
+		// Advance to the backup's timestamp, so that time does not go backwards for the restored state machine.
+		now = meta.Time
 	}
 	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
 	meta.Restored = a.restored

@@ -10,34 +10,38 @@ import (
 	"sync"
 )
 
-// result is the stored result of a session's command, which may be retried. It is encoded when the command is applied,
-// because the caller may modify the value, and because snapshots contain it. A value without a lossless encoding is
-// kept in memory instead, and is lost when the value changes or the member restarts. An error is both encoded and kept
-// in memory, so that errors.Is works for as long as the original error exists.
+// result is a command's result, stored in its client session in case the command is retried. The value is encoded as
+// soon as the command is applied, because the caller may modify it, and because snapshots include it.
+//
+// A value without a lossless encoding is kept as a Go value instead. It is lost if it is modified, or if the member
+// restarts. An error is stored in both forms, so that errors.Is keeps working while the Go value is available.
 type result struct {
 	encoded []byte // nil if the value has no encoding
-	live    *live  // nil if the encoding suffices; if both are nil, the result is lost
+	// live keeps the result as a Go value. It is nil if the encoded form suffices. A result with neither form is lost.
+	live *live
 }
 
-// live is an in-memory result, which the state machine and the first caller may still refer to.
+// live is a command's result that is kept as a Go value. The state machine or the command's caller may still modify the
+// value, so a fingerprint is stored to detect that.
 type live struct {
 	value any
 	was   fingerprint
 }
 
-// liveBytes is the minimum size at which an in-memory result is counted, because it may hold more memory than
-// reflection shows.
+// liveBytes is the minimum size that a result kept as a Go value counts towards the memory limit. Such a value may
+// retain more memory than reflection can measure.
 const liveBytes = 16 << 10
 
 // The first byte of an encoded result says what follows. The numbers are part of the disk format. Every release treats
 // an unknown number as a lost result.
 const (
-	resultNil    = 0
-	resultFalse  = 1
-	resultTrue   = 2
-	resultInt    = 3 // 8 bytes, little endian
-	resultInt64  = 4 // 8 bytes, little endian
-	resultUint64 = 5 // 8 bytes, little endian
+	resultNil   = 0
+	resultFalse = 1
+	resultTrue  = 2
+	// resultInt, resultInt64 and resultUint64 are followed by the number as 8 little-endian bytes.
+	resultInt    = 3
+	resultInt64  = 4
+	resultUint64 = 5
 	resultString = 6
 	resultBytes  = 7
 	resultGob    = 8 // an interface value in the encoding of encoding/gob
@@ -76,7 +80,8 @@ func resultOf(value any) result {
 	return otherResult(value)
 }
 
-// otherResult converts a value of a type that resultOf does not encode directly.
+// otherResult is the slow path of resultOf. It encodes the value with gob if that is lossless, and otherwise keeps the
+// value in memory. A value that is too large is dropped.
 func otherResult(value any) (r result) {
 	was := fingerprintOf(value)
 	if was.huge {
@@ -95,8 +100,8 @@ func otherResult(value any) (r result) {
 	return r
 }
 
-// faithfulTypes is the set of each [reflect.Type] whose values are known to survive a gob round trip. It saves the
-// check, because decoding a value takes much longer than encoding it.
+// faithfulTypes caches each [reflect.Type] whose values are known to survive a gob round trip. Values of these types
+// need not be decoded again as a test, which takes much longer than encoding them.
 var faithfulTypes sync.Map
 
 // encodeFaithfully returns the gob encoding of value, or nil if that does not decode to an equal value. Gob drops
@@ -129,7 +134,7 @@ func encodeError(err error) (b []byte) {
 	return append([]byte{resultError}, err.Error()...)
 }
 
-// bytes returns how much memory the result counts for.
+// bytes estimates the result's memory use, which counts towards the limit maxResultBytes.
 func (r *result) bytes() int {
 	if r.live != nil {
 		return max(liveBytes, r.live.was.bytes+len(r.encoded))
@@ -177,7 +182,8 @@ func (r *result) value() (any, error) {
 	return nil, fmt.Errorf("%w: can't decode a stored result of kind %d with %d bytes", ErrNoResult, kind, len(b))
 }
 
-// encodeGob fails for a type that the user has not registered with gob.
+// encodeGob returns the tag byte resultGob followed by the gob encoding of value. It fails if the user has not
+// registered the value's type with gob.
 func encodeGob(value any) (b []byte, err error) {
 	defer func() { err = panicked(recover(), err) }()
 	buf := bytes.NewBuffer([]byte{resultGob})

@@ -12,28 +12,36 @@ import (
 type Runner struct {
 	applier *Applier
 	report  func()
-	failed  func(error) // set to nil once it has been called
+	// failed is the callback for the applier's fatal error. It is set to nil when it is called, so that it runs only
+	// once.
+	failed func(error)
 
-	workers *Workers     // nil if the runner has its own goroutine
-	next    *Runner      // the next runner in the workers' queue
-	wakeUps atomic.Int64 // the unhandled wake-ups; above 0, the runner is queued or running
+	workers *Workers // nil if the runner has its own goroutine
+	next    *Runner  // the next runner in the workers' queue
+	// wakeUps counts the signals of new work that have not been handled yet. While it is above 0, the runner is running
+	// or waiting for a worker.
+	wakeUps atomic.Int64
 
-	// notified counts the waiters of the current work that were notified, or are about to be, in order. Stop sets it to
-	// takenByStop, and Stop's caller notifies the remaining waiters.
+	// notified counts how many waiters in Runner.current have been given their result, or are about to get it. Waiters
+	// are notified in order, so Stop can tell from the count which of them remain. Stop then sets the count to
+	// takenByStop, which prevents further notifications.
 	notified atomic.Int64
 
 	mu      sync.Mutex
 	queue   Work
 	current Work             // the work that is being applied
 	pin     func(Cut, error) // the callback of a pending call of Pin, or nil
-	state   bool             // the withState argument of that call
-	shrinks bool             // Shrink was requested
+	// state is true if the pending [Runner.Pin] request needs the full state, and not only metadata.
+	state   bool
+	shrinks bool // Shrink was requested
 
-	stopped atomic.Bool // set when stop is closed, and cheaper to check for each entry
+	// stopped is set by Stop. The applier checks it before each entry, which is cheaper than polling the stop channel.
+	stopped atomic.Bool
 	wake    chan struct{}
-	cause   error // why the runner was stopped; set before stopped
-	stop    chan struct{}
-	ended   chan struct{}
+	// cause is the error that was passed to Stop. It is safe to read once Runner.stopped is true.
+	cause error
+	stop  chan struct{}
+	ended chan struct{}
 }
 
 const takenByStop = -1
@@ -77,8 +85,9 @@ func (r *Runner) wakeUp() {
 	}
 }
 
-// Pin requests a point-in-time view of the state. The applier's goroutine calls take between two batches of work, or
-// never if the runner ends first. Only one request may be pending. See [Applier.Pin] for withState.
+// Pin requests a point-in-time view of the state, from which a snapshot can be written. The applier's goroutine passes
+// the view to the callback between two batches of work. If the runner ends first, the callback is never called. Only
+// one request may be pending. See [Applier.Pin] for withState.
 func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.mu.Lock()
 	r.pin, r.state = take, withState
@@ -86,15 +95,17 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
-// PinDuring runs f in another goroutine, and serves calls of Pin until f returns. Only the applier's goroutine may call
-// it, during a [Trial].
+// PinDuring runs f in another goroutine, and serves snapshot requests ([Runner.Pin]) until f returns. This lets f take
+// a snapshot while the applier waits for f. Only the applier's goroutine may call PinDuring, while it tests a backup
+// ([Trial]).
 func (r *Runner) PinDuring(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f()
 	}()
-	// Wake the runner afterwards, because the loop below consumes the wake-ups for newly queued work.
+	// The loop below consumes wake-up signals without applying the work that they announce. Signal again on return, so
+	// that the work is not forgotten.
 	defer r.wakeUp()
 	for {
 		r.takePin()
@@ -106,7 +117,8 @@ func (r *Runner) PinDuring(f func()) {
 	}
 }
 
-// takePin serves the pending call of Pin, if there is one.
+// takePin captures the state for a snapshot if [Runner.Pin] has requested that, and passes it to the request's
+// callback.
 func (r *Runner) takePin() {
 	r.mu.Lock()
 	take, withState := r.pin, r.state
@@ -117,10 +129,11 @@ func (r *Runner) takePin() {
 	}
 }
 
-// Stop ends the runner after the entry or batch that the state machine is applying. It does not wait for that (see
-// [Runner.Ended]), so a state machine that hangs delays nobody. It returns the waiters that were not notified, for the
-// caller to notify: those whose commands are committed, in log order, and the [Late] ones. Nothing may be enqueued
-// afterwards.
+// Stop makes the runner end after the entry or batch that is being applied. Stop returns at once, so that a hung state
+// machine can't block it; use [Runner.Ended] to wait. Nothing may be enqueued afterwards.
+//
+// The caller must notify the returned waiters. The first slice has the waiters of committed commands, in log order. The
+// second has the [Late] waiters, whose commands may or may not be committed.
 func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,7 +171,7 @@ func (r *Runner) claim() bool {
 // Ended returns a channel that is closed when the runner has ended.
 func (r *Runner) Ended() <-chan struct{} { return r.ended }
 
-// run is the runner's own goroutine.
+// run is the main loop of a runner that has a dedicated goroutine instead of a worker pool.
 func (r *Runner) run() {
 	for alive := true; alive; alive = r.step() {
 		<-r.wake
@@ -209,8 +222,8 @@ func (r *Runner) reportFault() {
 	}
 }
 
-// abandon fails the runner after user code has ended the goroutine, or after a panic in this
-// package.
+// abandon reports a fatal error and fails the waiters of the unfinished work. It is called after user code has called
+// runtime.Goexit, or after a panic in this package.
 func (r *Runner) abandon(now *Work, panicked any) {
 	a := r.applier
 	if a.fault == nil {
@@ -225,13 +238,15 @@ func (r *Runner) finish() {
 	<-r.stop
 	w, _ := r.swap()
 	w.Leads = r.applier.leads
-	// This only releases the queued snapshots: the applier is halted, and the waiters belong to Stop's caller.
+	// Run the remaining work only to close its queued snapshots. After Stop, no entry is applied and no waiter is
+	// notified.
 	w.Do(haltable{r.applier})
 	_ = r.applier.Lead(0, r.cause)
 	r.applier.discard()
 }
 
-// swap takes the queued work, and reuses the slices of the finished work for the new queue.
+// swap removes and returns all queued work, and reports whether Shrink was requested. The emptied queue reuses the
+// slices of the previous batch.
 func (r *Runner) swap() (w Work, shrinks bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -250,7 +265,7 @@ func (r *Runner) begin(w Work) {
 	}
 }
 
-// haltable is an applier that restores no snapshot once it is halted.
+// haltable wraps an Applier so that Restore does nothing after the runner has been stopped.
 type haltable struct{ *Applier }
 
 // Restore implements Target.

@@ -8,13 +8,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// isCommand reports whether the entry may be part of a batch.
+// isCommand reports whether e is a plain command or a client session entry. Only these kinds can be applied in batches.
 func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession
 }
 
-// decodeSession decodes a session entry. It returns an error only if members of a newer release may understand the
-// entry. No member understands a corrupt entry, so all members reject it alike, with the outcome in known.
+// decodeSession decodes a client session entry. For a corrupt entry, the second result is a rejection, which is the
+// same on every member. An error means that a newer release may understand the entry, so this member must fail rather
+// than skip it.
 func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
 	c, err = message.DecodeSession(e.Data)
 	switch {
@@ -39,7 +40,9 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	if known != nil {
 		return known, true
 	}
-	if e.Index <= a.kept { // the state machine applied it before the restart, so only its result is lost
+	// A durable state machine already applied this command before the restart. Record the command in its session
+	// without a result, and don't apply it again.
+	if e.Index <= a.kept {
 		a.sessions.applied(&c, e.ID(), result{})
 		return refused(raft.Committed, "%w", ErrNoResult), true
 	}
@@ -49,16 +52,18 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	return value, true
 }
 
-// asCommand returns the command of a session as the entry that the state machine gets.
+// asCommand returns a copy of e as a plain command entry with the given payload. The state machine gets this form,
+// without any client session header.
 func asCommand(e *raft.Entry, command []byte) raft.Entry {
 	return raft.Entry{Term: e.Term, Index: e.Index, Kind: raft.EntryCommand, Time: e.Time,
 		Data: command}
 }
 
-// series tracks which entries of a batch belong to sessions.
+// series tracks the entries of one ApplyBatch call that belong to client sessions, and so need deduplication.
 type series struct {
-	parts    []part
-	commands []raft.Entry // a reusable buffer for take
+	parts []part
+	// commands is a reusable buffer for the entries that are passed to the state machine.
+	commands []raft.Entry
 }
 
 // part is a session entry in a batch.
@@ -80,7 +85,8 @@ func (a *Applier) admit(position int, e *raft.Entry) bool {
 	c, known, err := decodeSession(e)
 	switch {
 	case position > 0 && (err != nil || a.sessions.applying(&c)):
-		return false // the entry begins the next batch
+		// End the batch before this entry, which is either undecodable or a duplicate of a command in the batch.
+		return false
 	case err != nil:
 		a.fault = err
 		return false
@@ -133,7 +139,8 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 	}
 }
 
-// answer notifies a waiter of an entry's result. value is either the state machine's result or a *[settled].
+// answer notifies a waiter of an entry's result. The value is either the state machine's result, or a *[settled] if the
+// client session table supplied the outcome, as for a duplicate command.
 func (a *Applier) answer(w Waiter, at raft.LogID, value any) {
 	s, ok := value.(*settled)
 	if !ok {

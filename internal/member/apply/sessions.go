@@ -11,8 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SessionLimits bound the size of a group's session table. Beyond them, the least recently used session expires. All
-// members must have the same limits, forever.
+// SessionLimits bound the size of a group's client session table. When a limit is exceeded, the least recently used
+// session expires. The limits must be equal on all members and never change, or the members would expire different
+// sessions.
 type SessionLimits struct {
 	Sessions int
 	Answers  int // the limit of remembered commands, over all sessions
@@ -38,11 +39,13 @@ var ErrNoResult = errors.New("the command was applied, but its result is no long
 // Invariant: except for the results, the table depends only on the log, so it is the same on every member. Results may
 // differ: a member may return a different value, or drop a result that others keep.
 type sessions struct {
-	limits  SessionLimits
-	byID    map[raft.SessionID]*list.Element
-	order   *list.List // holds *session, the least recently used first
-	answers int        // the number of answers in all sessions
-	bytes   int        // the total size of their results
+	limits SessionLimits
+	byID   map[raft.SessionID]*list.Element
+	order  *list.List // holds *session, the least recently used first
+	// answers is the number of applied commands that are remembered for deduplication, over all sessions.
+	answers int
+	// bytes is the total size of the command results stored in all sessions.
+	bytes int
 }
 
 func newSessions(l SessionLimits) *sessions {
@@ -50,15 +53,18 @@ func newSessions(l SessionLimits) *sessions {
 }
 
 type session struct {
-	id       raft.SessionID
-	answered uint64   // no command up to this number will be repeated
-	answers  []answer // the applied commands above answered, sorted by number
+	id raft.SessionID
+	// answered is the sequence number up to which the client has declared that it will retry no command.
+	answered uint64
+	// answers records the applied commands that the client may still retry, sorted by sequence number.
+	answers []answer
 }
 
 // answer is the session table's record of one applied command.
 type answer struct {
 	number uint64
-	sum    uint32     // the checksum of the command
+	// sum is the command's checksum. It detects a retry that has the same sequence number but different data.
+	sum    uint32
 	at     raft.LogID // where the command was applied; zero while it is being applied
 	result result
 }
@@ -92,8 +98,9 @@ func (t *sessions) applying(c *message.Session) bool {
 	return found && s.answers[i].at.Index == 0
 }
 
-// take updates the session table for an entry, and must be called in log order. If it returns nil, the caller must
-// apply the command, and then pass its result to applied.
+// take updates the client session table for an entry, and must be called in log order. It returns the entry's outcome
+// if the state machine is not needed, as for a duplicate command. If it returns nil, the caller must apply the command,
+// and store the result with [sessions.applied].
 func (t *sessions) take(c *message.Session) *settled {
 	e := t.byID[c.ID]
 	switch {
@@ -107,7 +114,8 @@ func (t *sessions) take(c *message.Session) *settled {
 			t.remove(e)
 		}
 		return &settled{}
-	case e == nil: // it is no longer known whether the command was applied
+	// The session has expired, and with it the record of whether an earlier attempt of this command was applied.
+	case e == nil:
 		return refused(raft.Unknown, "%w", raft.ErrSessionExpired)
 	}
 	t.order.MoveToBack(e)
@@ -149,12 +157,15 @@ func (a *answer) again() *settled {
 func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	e := t.byID[c.ID]
 	if e == nil {
-		return // the session has expired in the same batch
+		// A later entry of the same batch has removed the session, so there is nowhere to store the result.
+		return
 	}
 	s := e.Value.(*session)
 	i, found := s.find(c.Number)
 	if !found {
-		return // a command in the same batch has declared this one answered
+		// The result need not be stored: a later entry of the same batch has declared that the client won't retry this
+		// command.
+		return
 	}
 	a := &s.answers[i]
 	a.at, a.result = at, r
@@ -163,8 +174,8 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	}
 }
 
-// forgetResults drops the results of the least recently used sessions. It frees half of the limit, so that it is rarely
-// called.
+// forgetResults drops the stored results of the least recently used sessions. It goes down to half of maxResultBytes,
+// so that it rarely needs to run.
 func (t *sessions) forgetResults() {
 	for e := t.order.Front(); e != nil && t.bytes > maxResultBytes/2; e = e.Next() {
 		for i := range e.Value.(*session).answers {
@@ -175,7 +186,8 @@ func (t *sessions) forgetResults() {
 	}
 }
 
-// settle drops a session's answers up to the number answered.
+// settle drops the session's stored results up to the given sequence number, because the client will not retry those
+// commands.
 func (t *sessions) settle(s *session, answered uint64) {
 	if answered <= s.answered {
 		return

@@ -10,13 +10,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The sessions in a snapshot, the least recently used first. The store adds checksums. Numbers are
-// unsigned varints, unless they have a size:
+// sessionsVersion is the first byte of the encoded client session table in a snapshot. The sessions follow, the least
+// recently used first. Numbers are unsigned varints unless noted. The snapshot store adds checksums.
 //
-//	version   uint8, 1
-//	session   id (16 characters), answered, number of answers; then for each answer:
-//	          number - answered, checksum of the command (uint32, little endian),
-//	          index, term, bytes of the result, result
+//	session   id (16 characters), highest sequence number that the client has acknowledged,
+//	          number of commands, the commands
+//	command   sequence number minus the acknowledged one, checksum (uint32, little endian),
+//	          index, term, length of the result, result
 const sessionsVersion = 1
 
 // encode returns the session table in the form that snapshots store, or nil if there are no sessions.

@@ -6,10 +6,11 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// Shrink frees the buffers of the runner and its applier, after the queued work is done. It does not wait, and does not
-// cause a call of the report function.
+// Shrink asks the runner to free its own buffers and those of its applier once the queued work is done. It does not
+// wait, and does not trigger the progress callback that was passed to [Start].
 func (r *Runner) Shrink() {
-	if r.workers != nil && r.wakeUps.CompareAndSwap(0, 1) { // the runner is idle, so shrink it here without waking a worker
+	// If the runner is idle, mark it as busy and free its buffers in this goroutine, which avoids waking a worker.
+	if r.workers != nil && r.wakeUps.CompareAndSwap(0, 1) {
 		r.shrink()
 		if r.wakeUps.Add(-1) > 0 {
 			r.workers.add(r)
@@ -37,7 +38,7 @@ func (w *Work) Shrink() {
 	w.Late, w.restores = slices.Concat(w.Late), slices.Concat(w.restores)
 }
 
-// Shrink frees the memory that is kept for reuse, and with it the results of the last batch.
+// Shrink frees the applier's reusable buffers, which may still refer to the results of the last batch.
 func (a *Applier) Shrink() {
 	a.batch, a.series = fsm.Batch{}, series{}
 	if !a.history.keeping {

@@ -16,15 +16,21 @@ type Cut struct {
 	Last          raft.LogID         // the last entry that was applied
 	Configuration raft.Configuration // the configuration in effect at Last
 	Time          time.Time          // the timestamp of Last
-	Bytes         int64              // see [Applier.AppliedBytes]
-	Sessions      []byte             // the encoded session table, or empty if there are no sessions
-	State         raft.Index         // the last entry that the state machine was given
-	Saver         fsm.Saver          // the receiver of the Cut must release the Saver
-	Mark          bool               // metadata only: Saver writes nothing, because the state machine is durable
-	Restored      raft.Index         // see [raft.SnapshotMeta]
+	// Bytes is the total size of the entries applied since startup. See [Applier.AppliedBytes].
+	Bytes    int64
+	Sessions []byte // the encoded session table, or empty if there are no sessions
+	// State is the index of the last entry that was passed to the state machine. It is at most Last.Index.
+	State raft.Index
+	// Saver writes the captured state. The code that requested the snapshot must call Saver.Release.
+	Saver fsm.Saver
+	// Mark is set for a metadata-only snapshot, whose Saver writes nothing. Either the state machine persists its own
+	// state, or the member is a witness.
+	Mark bool
+	// Restored is the log index at which a backup was last restored, or 0. See [raft.SnapshotMeta].
+	Restored raft.Index
 }
 
-// Meta returns the metadata of the snapshot that is written from the cut.
+// Meta returns the metadata for a snapshot of the state that c has captured.
 func (c *Cut) Meta() raft.SnapshotMeta {
 	return raft.SnapshotMeta{Last: c.Last, Configuration: c.Configuration, Time: c.Time,
 		State: c.State, Mark: c.Mark, Restored: c.Restored}
@@ -44,12 +50,12 @@ type Restoration struct {
 	Done func()
 }
 
-// Pin asks the state machine for a point-in-time view of its current state. If the state machine's Snapshot method
-// returns an error, so does Pin, and the member continues; a panic fails the member. While a backup is being staged,
-// the error is a [*RestoringError].
+// Pin captures a point-in-time view of the state, from which a snapshot can be written. An error from the state
+// machine's Snapshot method is returned and the member continues, but a panic fails the member. While a backup is being
+// restored, the error is a [*RestoringError].
 //
-// A [fsm.Durable] state machine stores its own state. Unless withState is true, Pin only makes that state durable, and
-// returns a metadata-only cut, which records the index and contains no state.
+// A [fsm.Durable] state machine stores its own state. Unless withState is true, Pin only makes it sync that state, and
+// returns the index and other metadata without the state.
 func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	switch {
 	case a.fault != nil:
@@ -73,12 +79,15 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}()
 	err = a.makeDurable()
 	state := a.kept
-	// Before a trial restore, record the state at the current index. If the member crashes during the trial, the state
-	// machine is left at a lower index, so the next start restores this snapshot.
+	// A backup is about to be test-restored, so take a full snapshot, and label its state with the current index. The
+	// test runs at a lower index. After a crash during the test, the state machine is therefore behind this snapshot,
+	// and is restored from it.
 	if a.trying {
 		withState, state = true, a.applied.Index
 	}
-	mark := a.durable != nil && !withState && a.kept > 0 // if kept is 0, the state machine has stored nothing
+	// A metadata-only snapshot is enough if the state machine persists its own state, and has stored at least one
+	// entry.
+	mark := a.durable != nil && !withState && a.kept > 0
 	var saver fsm.Saver = fsm.Bytes(nil)
 	if err == nil && !mark {
 		saver, err = a.pause("Snapshot", a.machine.Snapshot)
@@ -96,7 +105,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		mark, a.restored}, nil
 }
 
-// pause calls the state machine's Snapshot or Digest method, and reports the pause. Nothing is applied meanwhile.
+// pause calls pin, which is the state machine's Snapshot or Digest method. No entries are applied during that call, so
+// pause reports its start and end to the Pausing callback.
 func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver, error) {
 	if a.Pausing != nil {
 		defer a.Pausing(method)()

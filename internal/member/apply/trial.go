@@ -7,38 +7,42 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trial is a trial restore: it finds out whether the state machine can read a backup, before any other member gets it.
+// Trial is a test restore of a backup on one member. It checks that the state machine can read the backup before the
+// backup is sent to the other members. A Trial is valid during a call of [Applier].Try.
 //
-// It uses two entries without a command between them: the first chunk of an empty restore, and the chunk that aborts
-// that restore. On every other member, and after a restart, these entries change nothing. The member that has the
-// backup restores the backup at the first entry, and its own state at the second. So the indexes that the state machine
-// sees keep increasing, and a [fsm.Durable] state machine that is at the first entry's index is known to hold no valid
-// state.
+// A trial needs two log entries with no command between them. The first begins a dummy restore without data, and the
+// second aborts it. On other members, and when replayed after a restart, these entries change nothing. The testing
+// member restores the backup at the first entry's index, and restores its real state at the second entry's index.
 //
-// A Trial is valid during a call of [Applier].Try.
+// Using two indexes keeps the state machine's applied index increasing. It also reveals a crash during the test: a
+// [fsm.Durable] state machine that reports the first index does not contain the real state.
 type Trial struct {
-	ID    uint64 // the ID of the empty restore
+	// ID is the restore ID in the two log entries that trigger this test restore.
+	ID    uint64
 	a     *Applier
 	first raft.LogID
 }
 
-// Verdict is the outcome of a [Trial]. It is the result of the trial's second entry, on the member that has performed
-// the trial.
+// Verdict says whether a backup has passed its test restore ([Trial]). The testing member returns it as the result of
+// the log entry that ends the test.
 type Verdict struct {
-	Err error // why the backup must not be restored, or nil if it may be
+	// Err is the reason why the backup was rejected. It is nil if the backup can be restored.
+	Err error
 }
 
-// ErrUnreadable means that the state machine has refused a backup in a [Trial].
+// ErrUnreadable means that the state machine rejected a backup in the test ([Trial]) that precedes a restore.
 var ErrUnreadable = fmt.Errorf("%w: the state machine can't read the backup", raft.ErrFormat)
 
-// abort applies the chunk that aborts the staged restore, and calls Try if a trial restore is possible at this entry.
+// abort applies an entry that cancels a restore, and discards the chunks received so far. Such an entry also triggers
+// the test of a backup ([Trial]), so abort calls a.Try if no command was applied since the restore began.
 func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	t := Trial{a.staging.ID, a, raft.LogID{Term: a.staging.term, Index: a.staging.First}}
 	a.discard()
 	if a.Try == nil || a.kept >= t.first.Index {
 		return nil, true
 	}
-	a.applied, a.trying = e.ID(), true // the snapshot that precedes the trial covers this entry
+	// Count this entry as applied already, so that the snapshot taken before the backup is tested includes it.
+	a.applied, a.trying = e.ID(), true
 	if a.Progress != nil {
 		a.Progress(e.Index)
 	}
@@ -49,8 +53,8 @@ func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	return result, a.fault == nil
 }
 
-// Check returns the verdict if it can be reached without restoring the backup. If it returns nil, [Trial.Run] must
-// decide.
+// Check tries to accept or reject the backup without restoring it. It returns nil if it can't decide, and the caller
+// must then test the backup with [Trial.Run].
 func (t Trial) Check(backup Snapshot) *Verdict {
 	if err := t.a.checkBackupVersion(backup.Meta()); err != nil {
 		return &Verdict{err}
@@ -73,20 +77,25 @@ func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	return nil
 }
 
-// CanReturnTo reports whether the snapshot own was taken for this trial, so that restoring it undoes the trial.
+// CanReturnTo reports whether the given snapshot has the member's full current state, so that it can undo the test
+// restore of a backup.
 func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 	return own.Last == t.a.applied && own.State == own.Last.Index && !own.Mark
 }
 
-// Run restores the backup, and then own, a durable snapshot of the member's real state. It restores own even if the
-// backup fails, because a failed Restore may have replaced a part of the state. Nobody may read the state in the
-// meantime. Run returns nil if own could not be restored, which fails the member.
+// Run tests the backup by restoring it into the state machine. It then undoes the test by restoring the second
+// argument, a durable snapshot of the member's real state. It does so even if the test fails, because a failed Restore
+// may have replaced a part of the state. Nobody may read the state during Run.
+//
+// If the real state can't be restored, the member fails and Run returns nil.
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
 	refusal := a.machine.Restore(a.placed(backup, t.first))
 	err := a.machine.Restore(own)
 	if a.kept = a.applied.Index; err == nil && a.durable != nil {
-		_, err = a.durable.Applied() // sync, so that a power loss can't bring the backup back
+		// Applied makes the state machine sync its storage. Without the sync, a power loss could revert it to the
+		// backup that was just tested.
+		_, err = a.durable.Applied()
 	}
 	if err != nil {
 		a.fault = fmt.Errorf("apply: after trying a backup, the state machine failed to restore its own "+
@@ -105,8 +114,8 @@ func verdictOf(refusal error) *Verdict {
 	return &Verdict{refusal}
 }
 
-// errLeftByTrial is the error of a member that stopped during a trial restore, and has since lost the snapshot that it
-// took before the trial.
+// errLeftByTrial means that the member stopped while test-restoring a backup, and has lost the snapshot that would
+// bring its real state back.
 var errLeftByTrial = fmt.Errorf("%w: the state machine holds a backup that this member was trying "+
 	"when it ended, and the snapshot of its real state is lost. Move the data of the state machine "+
 	"away: the member then gets the state from the others", raft.ErrCorrupt)

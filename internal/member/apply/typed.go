@@ -6,11 +6,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// typedMachine is a state machine of package typed, which knows more about its commands than their bytes.
+// typedMachine is implemented by the state machines of package typed. It lets the applier inspect commands, which are
+// otherwise opaque bytes.
 type typedMachine interface {
 	// RunningCommand describes the command that is being applied, or has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
-	// BeforeTrial returns cmd as its caller submitted it, without the data that the command's trial run has added.
+	// BeforeTrial returns cmd as the client submitted it. Package typed may dry-run a command before proposing it, and
+	// add data from that run to the command. BeforeTrial strips that data.
 	BeforeTrial(cmd []byte) []byte
 }
 
@@ -25,8 +27,8 @@ func findTyped(sm fsm.StateMachine) typedMachine {
 	return nil
 }
 
-// asSent returns a session's command as its caller submitted it, so that retries can be recognized. Each attempt of a
-// typed command has its own trial run, which adds data, so the entries of two attempts may differ.
+// asSent returns a session's command as the client submitted it, so that a retry has the same bytes as the original. It
+// strips the data that package typed may add before proposing a command, which can differ between attempts.
 func (a *Applier) asSent(c *message.Session) *message.Session {
 	if a.typed == nil {
 		return c

@@ -2,28 +2,34 @@ package apply
 
 import "github.com/jraft-go/jraft/raft"
 
-// Work is a batch of work for an applier, and also serves as its queue. Entries, Waiters, Late and Restore accumulate
-// until they are done. Of the other fields, only the newest value counts.
+// Work is a batch of work for an applier. A Work also serves as a queue, into which [Work.Add] merges further batches.
+// Merging appends the entries, waiters and snapshots, and keeps only the newest value of the other fields.
 type Work struct {
-	Entries []raft.Entry // the entries that follow those enqueued before
+	// Entries are the committed entries to apply. They must follow the previously enqueued entries without a gap.
+	Entries []raft.Entry
 	Waiters []Waiter     // one for each entry, nil where nobody waits
 	Restore *Restoration // a snapshot to restore after Entries, or nil
 	Late    []Late       // the waiters that arrived after their entries were enqueued
 	Leads   raft.Term    // the term in which this member is the leader, or 0
 	Cause   error        // why the member no longer leads
-	Keep    bool         // see [Applier.KeepResults]
+	// Keep makes the applier cache recent results, for commands that were forwarded to the leader. See
+	// [Applier.KeepResults].
+	Keep bool
 
-	kept     bool // Keep was set for some of the entries
+	// kept is true if any batch merged into this Work had Keep set. Results must then be cached while the entries are
+	// applied.
+	kept     bool
 	restores []restore
 
-	// done records the progress of Do. User code may end the goroutine at any point, and finish then continues from
-	// there.
+	// done counts the items that have been processed. If user code interrupts the work with runtime.Goexit,
+	// [Work.finish] resumes from these positions.
 	done struct{ entries, restores, late int }
 }
 
 // restore is a queued snapshot that is restored between two entries.
 type restore struct {
-	after int // the number of entries to apply first
+	// after is how many of Work.Entries must be applied before the snapshot is restored.
+	after int
 	Restoration
 }
 
@@ -33,21 +39,21 @@ type Late struct {
 	Waiter Waiter
 }
 
-// Target executes [Work]. It is an [Applier], or a wrapper around one.
+// Target executes [Work]. It is an [Applier], or a wrapper around one. The methods are documented at Applier.
 type Target interface {
-	Lead(term raft.Term, cause error) error             // see [Applier.Lead]
-	KeepResults(on bool)                                // see [Applier.KeepResults]
-	Apply(entries []raft.Entry, waiters []Waiter) error // see [Applier.Apply]
-	Restore(s Snapshot) error                           // see [Applier.Restore]
-	Answer(at raft.LogID, w Waiter)                     // see [Applier.Answer]
+	Lead(term raft.Term, cause error) error
+	KeepResults(on bool)
+	Apply(entries []raft.Entry, waiters []Waiter) error
+	Restore(s Snapshot) error
+	Answer(at raft.LogID, w Waiter)
 }
 
-// Empty reports whether there is nothing to apply, restore or answer.
+// Empty reports whether w has no entries to apply, no snapshots to restore, and no waiters to notify.
 func (w *Work) Empty() bool {
 	return len(w.Entries)+len(w.Late)+len(w.restores) == 0 && w.Restore == nil
 }
 
-// Add appends more to the queue w. It copies the slices.
+// Add appends a batch of work to the queue w. It copies the batch's slices.
 func (w *Work) Add(more *Work) {
 	w.Entries = append(w.Entries, more.Entries...)
 	w.Waiters = append(w.Waiters, more.Waiters...)
@@ -61,7 +67,8 @@ func (w *Work) Add(more *Work) {
 	}
 }
 
-// Take returns everything in the queue w, and leaves w empty, reusing the slices of spare.
+// Take empties the queue w and returns its content. To avoid allocations, w then reuses the slices of the argument,
+// which the caller must no longer use.
 func (w *Work) Take(spare Work) Work {
 	all := *w
 	*w = Work{Entries: spare.Entries[:0], Waiters: spare.Waiters[:0], Late: spare.Late[:0],
@@ -69,7 +76,8 @@ func (w *Work) Take(spare Work) Work {
 	return all
 }
 
-// Do executes work that was taken from a queue. It ignores errors, because they are final and the applier retains them.
+// Do executes a batch of work on t. It ignores errors, because the applier stores its fatal error and applies nothing
+// more.
 func (w *Work) Do(t Target) {
 	_ = t.Lead(w.Leads, w.Cause)
 	if w.kept {
@@ -79,8 +87,8 @@ func (w *Work) Do(t Target) {
 	t.KeepResults(w.Keep)
 }
 
-// finish applies the entries that are left, restores the snapshots between them, and answers the
-// late waiters.
+// finish executes the part of w that is not done yet. It applies the entries and restores the snapshots in log order,
+// and then notifies the waiters in w.Late.
 func (w *Work) finish(t Target) {
 	for w.done.restores < len(w.restores) {
 		next := &w.restores[w.done.restores]

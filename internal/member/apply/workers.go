@@ -19,12 +19,16 @@ const linger = 100 * time.Millisecond
 type Workers struct {
 	mu          sync.Mutex
 	first, last *Runner // the queue, linked by Runner.next
-	called      bool    // a worker has been woken or started, and has not yet called take
-	closed      bool
+	// called is true while a worker has been woken or started, but has not yet checked the queue.
+	called bool
+	closed bool
 
-	idle    []chan struct{} // the wake channels of the idle workers, oldest first; closing one ends its worker
-	surplus int             // how many workers have been idle since the timer was set
-	timer   *time.Timer     // calls dismiss; nil if it is not running
+	idle []chan struct{} // the wake channels of the idle workers, oldest first; closing one ends its worker
+	// surplus is the number of workers that have stayed idle ever since the idle timer was started. They are stopped
+	// when it fires.
+	surplus int
+	// timer fires to stop the workers that have been idle for too long. It is nil if it is not running.
+	timer *time.Timer
 }
 
 // NewWorkers returns a pool for the runners of one process. It starts no goroutine until there is work.
@@ -38,7 +42,8 @@ func (w *Workers) Start(a *Applier, report func(), failed func(error)) *Runner {
 	return r
 }
 
-// Close makes workers end as soon as they have no work. It does not wait, and runners continue.
+// Close makes workers exit as soon as they are idle. It does not wait for them. Runners remain usable, because the pool
+// still starts workers on demand.
 func (w *Workers) Close() {
 	w.mu.Lock()
 	w.closed = true
@@ -59,7 +64,8 @@ func (w *Workers) add(r *Runner) {
 	w.call()
 }
 
-// call wakes or starts a worker, if the invariant of Workers requires that. The caller holds the lock.
+// call wakes or starts a worker if a runner is queued and no worker is already about to check the queue. The caller
+// must hold w.mu.
 func (w *Workers) call() {
 	if w.called || w.first == nil {
 		return
@@ -74,8 +80,8 @@ func (w *Workers) call() {
 	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
 }
 
-// work is a worker's goroutine. User code may end this goroutine, so the pool does not count on a worker that is
-// running user code.
+// work is the main loop of a worker goroutine. A state machine may end the goroutine with runtime.Goexit, so the pool
+// never relies on a busy worker to return to the queue.
 func (w *Workers) work() {
 	wake := make(chan struct{}, 1)
 	for called := true; called; _, called = <-wake {
@@ -114,7 +120,8 @@ func (w *Workers) setTimer() {
 	}
 }
 
-// dismiss ends the workers that have been idle for at least linger, or all idle workers after Close.
+// dismiss stops the workers that have stayed idle for a whole period of the idle timer. After Close, it stops all idle
+// workers.
 func (w *Workers) dismiss() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
