@@ -28,14 +28,17 @@ type Member struct {
 	levels   member.Levels
 	requests uint64 // the number of admin requests so far
 
-	applied bool          // the state machine has made progress that was not yet fed to the member
-	turning bool          // a turn is in progress: there was input since the last turn ended
-	endedAt time.Duration // when the last turn ended
+	// applied is set if the applied index has advanced since the last call of Member.Feed.
+	applied bool
+	// turning is true from the time that the member gets an input until all resulting outputs have been taken.
+	turning bool
+	// endedAt is when the last iteration of the member's event loop ended.
+	endedAt time.Duration
 }
 
 type inputs = member.Inputs[*command]
 
-// Start starts a member whose state is that of the snapshot.
+// Start starts a member from a stored log and a snapshot. The entries that the snapshot covers count as applied.
 func Start(
 	o core.Options, now time.Duration, log logmanager.Stored, snapshot raft.SnapshotMeta,
 ) (*Member, error) {
@@ -49,8 +52,8 @@ func Start(
 	return &Member{Member: m, levels: member.Levels{Room: member.UnlimitedRoom}, turning: true}, nil
 }
 
-// feed passes all inputs to the member. The wall clock is set to the monotonic time, so that the core treats the wall
-// clock as never set.
+// feed passes all inputs to the member. It derives the wall clock from the monotonic time, so that the core never sees
+// the wall clock jump.
 func (m *Member) feed(now time.Duration) {
 	m.Awaits.All()
 	m.applied, m.turning = false, true
@@ -58,8 +61,11 @@ func (m *Member) feed(now time.Duration) {
 	invariant.Check(err == nil, "a plain disk can be read")
 }
 
-// Take fills o with the next output, and reports whether there is one. It also checks two invariants at the end of a
-// turn: that no work is left, and that progress which would not wake the member ([member.Awaits]) causes no output.
+// Take fills o with the next output, and reports whether there is one.
+//
+// When the outputs run out, it also asserts that the member's optimizations lose no work. Asking the core again must
+// yield no output. Nor must a finished write or an applied entry, if [member.Awaits] says that it need not wake the
+// member.
 func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	if m.turning {
 		if m.Dispatch(now, o) {
@@ -77,7 +83,8 @@ func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
 	deadline := m.Deadline()
 	m.feed(now)
-	if awaited || now > m.endedAt || now >= deadline { // the passing of time may have caused other work
+	// Output is legitimate if the member was waiting for this progress, or if time has passed or a timeout is due.
+	if awaited || now > m.endedAt || now >= deadline {
 		return m.Take(now, o)
 	}
 	m.expectNothing(now, deadline, o, "news that is not awaited changes nothing")
@@ -89,7 +96,7 @@ func (m *Member) expectNothing(now, deadline time.Duration, o *core.Output, clai
 	invariant.Check(!m.Dispatch(now, o) && m.Deadline() >= deadline, claim)
 }
 
-// Destination returns the address for a message of an output.
+// Destination returns the address to which an outgoing message must be sent.
 func (m *Member) Destination(msg *raft.Message) (addr string, known bool) {
 	return shard.Destination(msg, m)
 }
@@ -121,7 +128,7 @@ func (m *Member) StreamBroken(now time.Duration, from raft.PeerID) {
 	m.feed(now)
 }
 
-// Propose proposes a command. The member replaces its id.
+// Propose proposes a command. p.ID is ignored, because the member assigns the id.
 func (m *Member) Propose(now time.Duration, p core.Proposal) {
 	m.in.Commands = append(m.in.Commands, &command{proposal: p})
 	m.feed(now)
@@ -194,13 +201,13 @@ func (m *Member) Tune(now time.Duration, t member.Tuning) {
 	m.feed(now)
 }
 
-// SetHints replaces the address hints. See [core.Core.SetHints].
+// SetHints replaces the list of addresses that members have reported for themselves. See [core.Core.SetHints].
 func (m *Member) SetHints(now time.Duration, hints []raft.Peer) {
 	m.in.Hints = &hints
 	m.feed(now)
 }
 
-// VerifyAfter requests a state comparison after index i. See [core.Core.VerifyAfter].
+// VerifyAfter asks the members to compare digests of their states at an index after i. See [core.Core.VerifyAfter].
 func (m *Member) VerifyAfter(now time.Duration, i raft.Index) {
 	m.levels.Verifying.After = i
 	m.feed(now)

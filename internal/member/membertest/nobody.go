@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// nobody is a no-op implementation of the member's host and of its callers. The simulation gets the same information
-// from the outputs.
+// nobody is a no-op implementation of [member.Host] and of the callbacks that report results. The simulation needs
+// neither, because it reads each core.Output directly.
 type nobody struct{}
 
 func (nobody) Write(logmanager.Write)           {}
