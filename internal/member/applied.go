@@ -45,7 +45,7 @@ func (a *Applied) Advance(i raft.Index) {
 	}
 }
 
-// completeDue completes the reads whose index is applied. It and updateWanted require a.mu to be held.
+// completeDue completes the reads whose index has been applied. The caller must hold a.mu, as it must for updateWanted.
 func (a *Applied) completeDue() {
 	for len(a.waiting) > 0 && a.waiting[0].Until <= a.Load() {
 		r := heap.Pop(&a.waiting).(*Read)
@@ -62,7 +62,8 @@ func (a *Applied) updateWanted() {
 	a.wanted.Store(uint64(a.waiting[0].Until))
 }
 
-// Add completes r once r.Until is applied, which may be immediately. If Add returns an error, r is not completed.
+// Add notifies the caller of the read r once the applied index reaches r.Until, which may be immediately. If Add
+// returns an error, the read's caller is not notified.
 func (a *Applied) Add(r *Read) error {
 	if r.Until <= a.Load() {
 		r.Caller.Ready(nil)

@@ -12,7 +12,8 @@ import (
 type Command interface {
 	comparable
 	apply.Waiter
-	// Refused reports that there will be no result, and what is known about the command.
+	// Refused reports that the command will get no result. The outcome says whether the command was committed, was not
+	// appended, or has an unknown fate.
 	Refused(o raft.Outcome, cause error)
 }
 
@@ -103,7 +104,9 @@ func (c *Commands[C]) onInstalled(last raft.LogID) {
 		switch {
 		case at.Term == last.Term:
 			one.Refused(raft.Committed, covered)
-		case at.Term > last.Term: // terms never decrease along a log
+		// Terms never decrease along a log, so the snapshot can't include a command with a later term than its last
+		// entry.
+		case at.Term > last.Term:
 			one.Refused(raft.NotAppended, raft.ErrLeadershipLost)
 		default:
 			one.Refused(raft.Unknown, covered)

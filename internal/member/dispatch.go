@@ -9,14 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Dispatch stores the core's next output in o, and has the host execute it. It returns false if there was no output,
-// which ends the turn.
+// Dispatch stores the Raft core's next output in o, and has the host execute it. It returns false if there was no
+// output, which ends the current iteration of the event loop.
 func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 	if m.shortcuts.Drained || !m.take(o) {
 		m.endTurn(o)
 		return false
 	}
-	// Publish the lease and the tenure before sending anything: a message may allow another member to become leader.
+	// Update the read lease, and start or cancel leader-only work, before sending any message. A message may allow
+	// another member to become leader.
 	m.Readable.Publish(&o.Readable)
 	m.updateTenure(o)
 	if m.hooks.Output != nil {
@@ -55,14 +56,16 @@ func (m *Member[C]) take(o *core.Output) (found bool) {
 }
 
 func (m *Member[C]) endTurn(last *core.Output) {
-	m.updateTenure(last) // the tenure can change without any output of the core
+	// Check whether leader-only work may run. That can change without any output of the core, for instance when entries
+	// are applied.
+	m.updateTenure(last)
 	m.discardInstalled()
 	m.finishResets()
 	m.Awaits.set(m.shortcuts)
 	m.shortcuts = core.Shortcuts{}
 }
 
-// changeSituation passes a change of role, term or leader on to the applier and the hook.
+// changeSituation passes a change of role, term or leader on to the applier and to [Hooks].Situation.
 func (m *Member[C]) changeSituation(now time.Duration, o *core.Output) {
 	m.applying.Leads, m.applying.Cause = 0, o.Cause
 	if o.Situation.Role == core.Leader {

@@ -8,11 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Feed passes all inputs to the core, and empties them. Finished work comes first, because it frees capacity. Messages
-// follow, because they may announce a new leader. New calls come last.
+// Feed passes all inputs to the Raft core, and empties them. Finished I/O comes first, because it frees capacity.
+// Messages follow, because they may announce a new leader. New requests come last.
 //
-// After an error or a panic the member must be stopped. Each caller is then either tracked by the member or still in
-// the inputs, never both.
+// After an error or a panic the member must be stopped. Each request is then either tracked by the member or still in
+// the inputs, never both, so [Member.End] and [Member.Refuse] together fail it exactly once.
 func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
 	c := m.core
 	m.shortcuts = core.Shortcuts{}
@@ -58,7 +58,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 
 // feedSnapshots reports to the core the snapshots that were taken locally or received from other members.
 func (m *Member[C]) feedSnapshots(now time.Duration, in *Storage) {
-	if in.Saved.Last.Index > 0 { // Feed has already told the core that the snapshot's entries are applied
+	// Report a new local snapshot to the core. Feed has already reported the applied index, so the snapshot is not
+	// ahead of it.
+	if in.Saved.Last.Index > 0 {
 		m.core.Saved(now, in.Saved)
 		in.Saved = raft.SnapshotMeta{}
 	}
@@ -117,7 +119,7 @@ func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
 	in.Messages, in.Streams = emptied(in.Messages), emptied(in.Streams)
 }
 
-// feedCommands proposes all commands of this turn as one batch.
+// feedCommands proposes all newly arrived commands as one batch.
 func (m *Member[C]) feedCommands(now time.Duration, in *Inputs[C]) {
 	if len(in.Commands) == 0 {
 		return

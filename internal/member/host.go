@@ -11,7 +11,7 @@ import (
 )
 
 // Host performs I/O for a [Member]. Its methods only start the work: they must not block, or retain a slice argument.
-// The outcomes come back as [Inputs] of a later turn.
+// The host later passes the results to [Member.Feed] as [Inputs].
 type Host interface {
 	// Write appends to the log, after all earlier writes.
 	Write(w logmanager.Write)
@@ -28,11 +28,12 @@ type Host interface {
 	Restored(r snapshot.Reader)
 	// Discard closes an installed snapshot that is not needed.
 	Discard(r snapshot.Reader)
-	// Offer takes a snapshot that a follower can install.
+	// Offer starts creating a full snapshot, because a follower needs to install one.
 	Offer()
 	// MakeRoom takes a snapshot so that the log can be compacted to free space.
 	MakeRoom()
-	// MadeRoom reports that the member has compacted its log as far as it could, as requested by [Inputs].Shed.
+	// MadeRoom tells the host that its request to free log space ([Inputs].Shed) is done: the member has compacted its
+	// log as far as it could.
 	MadeRoom(now time.Duration)
 
 	// SetTenure begins, renews or ends a period of exclusive leadership. If the period has ended, SetTenure must cancel
@@ -40,7 +41,7 @@ type Host interface {
 	SetTenure(t Tenure)
 }
 
-// Hooks let a host log, measure and check a turn. Each may be nil.
+// Hooks are callbacks from the member's event loop, which a host uses for logs, metrics and checks. Each may be nil.
 type Hooks struct {
 	// Output is called with each output of the core, before the host executes it.
 	Output func(o *core.Output)

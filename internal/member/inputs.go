@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Inputs collects the events for a member since its last turn. The host must bound the length of the slices.
+// Inputs collects the events that have arrived for a member since its event loop last ran. The host must bound the
+// length of the slices.
 type Inputs[C Proposer] struct {
 	Storage
 	Operator
@@ -30,9 +31,10 @@ type Inputs[C Proposer] struct {
 // zero if nothing has happened.
 type Storage struct {
 	// Written is the sequence number of the latest durable log write.
-	Written    uint64
-	Fetched    []Fetched
-	Saved      raft.SnapshotMeta // set by AddSaved
+	Written uint64
+	Fetched []Fetched
+	// Saved is the newest snapshot that this member has finished writing. Set it with AddSaved.
+	Saved      raft.SnapshotMeta
 	Installing InstallProgress
 	Installed  []InstallEnd
 }
@@ -44,9 +46,11 @@ func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 	}
 }
 
-// Levels are the inputs that are current values rather than events. The host passes them in every turn.
+// Levels are the member's inputs that are current values, such as free disk space, rather than events. The host passes
+// them to every call of [Member.Feed].
 type Levels struct {
-	// Room is the free space of the log, in bytes. Read it after Storage.Written, or it may be too high.
+	// Room is the free space of the log, in bytes. The host must read it after Storage.Written, so that it accounts for
+	// all writes that are reported as durable.
 	Room int64
 	// AppliedTime is the latest timestamp that the state machine has seen.
 	AppliedTime time.Time
@@ -54,23 +58,26 @@ type Levels struct {
 	Saving bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.
 	Unsaved bool
-	// WantsTenure is set if the application has leader-only work, which needs a [Tenure].
+	// WantsTenure is set if the application has leader-only work, and so needs to know when this member is the
+	// exclusive leader ([Tenure]).
 	WantsTenure bool
 	// Working is set while leader-only work is running.
 	Working   bool
 	Verifying Verifying
-	// WithheldVersions delays an upgrade of the group's version. See [core.Core.WithholdVersions].
+	// WithheldVersions keeps the group's application version at least this far below the version that this program
+	// supports, so that a downgrade stays possible. See [core.Core.WithholdVersions].
 	WithheldVersions uint32
 }
 
 // Verifying holds the inputs for the consistency check that compares the states of the members.
 type Verifying struct {
-	// After, if not 0, means that a caller waits for a comparison at a higher index.
+	// After, if not 0, asks the members to compare digests of their states at a log index higher than this one. A
+	// caller waits for the result.
 	After raft.Index
 	// Digest is the newest digest of this member's state. See [apply.Applier].Compare.
 	Digest message.Digest
-	// Paced is set if the Host limits concurrent comparisons. The member then starts a comparison only while Permits is
-	// not zero.
+	// Paced is set if the node.Host limits how many groups may compare their members' state digests at the same time.
+	// This member then starts such a comparison only while Permits is not zero.
 	Paced   bool
 	Permits int
 }
@@ -125,7 +132,8 @@ type StreamEvent struct {
 // StreamInput is a kind of [StreamEvent].
 type StreamInput uint8
 
-// Each kind is explained at the method of [core.Core] with the same name.
+// These are the events that the transport reports about its connection to a peer. Each is documented at the [core.Core]
+// method with the same name.
 const (
 	StreamBroken StreamInput = iota
 	StreamReset

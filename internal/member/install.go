@@ -27,8 +27,8 @@ type Install struct {
 	inFlight []uint64
 	window   int // the maximum length of inFlight
 
-	// These are the current backoffs after a failed request, after a failed installation, and after the source turned
-	// out not to have the snapshot.
+	// requestPause is the current backoff after a failed chunk request. openPause applies when the whole download has
+	// failed, and gonePause when the source did not have the snapshot.
 	requestPause time.Duration
 	openPause    time.Duration
 	gonePause    time.Duration
@@ -49,11 +49,17 @@ type InstallStep uint8
 
 // The steps that [Install.Next] returns.
 const (
-	InstallWait    InstallStep = iota // do nothing until a report or [Install.Deadline]
-	InstallOpen                       // open the installation, then call Opened
-	InstallSend                       // send the request to the source, then call Replied
-	InstallPublish                    // commit the installation, then call Published
-	InstallGone                       // report to the leader that the source no longer has the snapshot
+	// InstallWait means that there is nothing to do until a pending operation finishes, or until [Install.Deadline].
+	InstallWait InstallStep = iota
+	// InstallOpen asks the host to open the snapshot's installation in the store, and then to call [Install.Opened].
+	InstallOpen
+	// InstallSend asks the host to send a chunk request to the member that has the snapshot, and then to call
+	// [Install.Replied].
+	InstallSend
+	// InstallPublish asks the host to commit the fully downloaded snapshot, and then to call [Install.Published].
+	InstallPublish
+	// InstallGone asks the host to tell the leader that the snapshot is no longer available from its source.
+	InstallGone
 )
 
 const (
@@ -65,8 +71,9 @@ const (
 	fullDiskPause = 30 * time.Second
 )
 
-// NewInstall starts installing the snapshot meta. last is the member's previous install, or nil. A leader may keep
-// announcing a snapshot that it does not have, so the backoff after a missing snapshot carries over from last.
+// NewInstall starts downloading the snapshot that meta describes. The second argument is the member's previous Install,
+// or nil. The new Install inherits its backoff for missing snapshots, because a leader may keep announcing a snapshot
+// that it does not have.
 func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	i := &Install{meta: meta}
 	if last != nil {

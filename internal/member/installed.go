@@ -14,7 +14,7 @@ type Installed struct{ readers []snapshot.Reader }
 // Add adds the reader of a snapshot that is being reported to the core.
 func (i *Installed) Add(r snapshot.Reader) { i.readers = append(i.readers, r) }
 
-// Take removes and returns the reader of the snapshot that ends at last, or nil if there is none.
+// Take removes and returns the reader of the snapshot that ends at the given entry, or nil if there is none.
 func (i *Installed) Take(last raft.LogID) snapshot.Reader {
 	at := slices.IndexFunc(i.readers, func(r snapshot.Reader) bool { return r.Meta().Last == last })
 	if at < 0 {
@@ -25,8 +25,8 @@ func (i *Installed) Take(last raft.LogID) snapshot.Reader {
 	return r
 }
 
-// Rest removes and returns the remaining readers, for the caller to close. Call it when the core has no more output,
-// because by then the core has requested every restore that it needs.
+// Rest removes and returns the readers of all snapshots that were not restored, for the caller to close. Call it only
+// when the Raft core has no more output, because an output may still ask to restore one of them.
 func (i *Installed) Rest() []snapshot.Reader {
 	rest := i.readers
 	i.readers = nil

@@ -13,9 +13,10 @@ const compactAt = 1024
 // replaced by the zero value of C.
 type queue[C comparable] struct {
 	list []C
-	base uint64 // the id of list[0]
-	head int    // the values in list[:head] have been removed
-	left int    // the number of values that have not been removed
+	// base is the id of the value in list[0]. The following values have consecutive ids.
+	base uint64
+	head int // the values in list[:head] have been removed
+	left int // the number of values that have not been removed
 }
 
 func (q *queue[C]) len() int { return q.left }
@@ -88,7 +89,8 @@ func (p *places[C]) next(i raft.Index) (at raft.LogID, one C, ok bool) {
 	return found.at, found.value, true
 }
 
-// removeUncommitted removes and returns the values above the commit index i whose term is at most term.
+// removeUncommitted removes and returns the values whose log entries are after the commit index i, and are from the
+// given term or an earlier one.
 func (p *places[C]) removeUncommitted(term raft.Term, i raft.Index) (lost []C) {
 	rest := make([]place[C], 0, len(p.list)-p.head)
 	for _, one := range p.list[p.head:] {

@@ -20,8 +20,8 @@ import (
 //
 // A Member retains neither inputs nor output, so one goroutine can run many members with a single output buffer.
 type Member[C Proposer] struct {
-	// Readable, Applied and Awaits may be used from any goroutine. All other fields belong to the goroutine that runs
-	// the turns.
+	// The fields Readable, Applied and Awaits may be used from any goroutine. All other fields belong to the goroutine
+	// that runs the member's event loop.
 	Readable Readable
 	Applied  Applied
 	Awaits   Awaits
@@ -34,34 +34,39 @@ type Member[C Proposer] struct {
 	commands Commands[C]
 	reads    readGroups
 	admin    AdminServer
-	// resets are the forced recoveries whose new configuration is not durable yet.
+	// resets are the pending ResetPeers requests, which replace the voters without a quorum. Each waits here until its
+	// new configuration is on disk.
 	resets    []Reset
 	installed Installed
 	tenure    tenure
 
-	// shortcuts is copied from the core's latest output in this turn. Any input to the core clears it.
+	// shortcuts says which calls to the Raft core can be skipped or postponed. It comes with each output of the core,
+	// and is cleared by any new input and at the end of each event loop iteration.
 	shortcuts core.Shortcuts
-	// levels and applied are the values that were last passed to the core.
+	// The fields levels and applied store the [Levels] and the applied index that were last passed to the core, so that
+	// Feed can detect changes.
 	levels  Levels
 	applied raft.Index
 	// applying collects the next batch of work for the applier.
 	applying apply.Work
 
-	// minApplyBytes and maxApplyBytes are the two size limits for an apply batch, between which TrimCache switches.
+	// maxApplyBytes is the normal size limit for a batch of entries to apply. minApplyBytes replaces it while memory is
+	// short; see [Member.TrimCache].
 	minApplyBytes, maxApplyBytes int
 
 	sharedLog bool
-	// shedding is set while feedShed waits for a snapshot before it compacts the log.
+	// shedding is set while a request to free log space waits for a snapshot to finish. The log is compacted
+	// afterwards.
 	shedding bool
 }
 
 // Options configure a new [Member].
 type Options struct {
-	// Core configures the Raft core. New overwrites its Kept and Damaged fields from State.
+	// Core configures the Raft core. [New] overwrites Core.Kept and Core.Damaged with the values in Options.State.
 	Core  core.Options
 	Log   logmanager.Stored
 	State Recovered
-	// Applier must already have been restored to State by [Recover].
+	// Applier must already have been passed to [Recover], whose result goes into Options.State.
 	Applier *apply.Applier
 	Host    Host
 	Hooks   Hooks
@@ -72,7 +77,7 @@ type Options struct {
 	MinApplyBytes int
 }
 
-// New creates a member. The member does not call the host before its first turn.
+// New creates a member. It calls no method of o.Host; those calls begin when the member's event loop first runs.
 func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	o.Core.Kept, o.Core.Damaged = o.State.Kept, o.State.Damaged
 	c, err := core.New(o.Core, now, o.Log, o.State.Snapshot)
@@ -92,7 +97,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	return m, nil
 }
 
-// Deadline returns when the member needs its next turn, even if no input arrives.
+// Deadline returns when the member's event loop must run next, even if no input arrives.
 func (m *Member[C]) Deadline() time.Duration {
 	next := m.core.NextDeadline()
 	if at, ok := m.admin.Deadline(); ok {
@@ -101,8 +106,8 @@ func (m *Member[C]) Deadline() time.Duration {
 	return next
 }
 
-// Tick handles the core's timeouts, and reports whether one was due. Call it after Feed, so that a delayed turn does
-// not time out a peer whose messages are already queued.
+// Tick handles the core's timeouts, and reports whether one was due. Call it after [Member.Feed] has delivered the
+// queued messages. Otherwise a stalled event loop could time out a peer whose messages have already arrived.
 func (m *Member[C]) Tick(now time.Duration) bool {
 	due := now >= m.core.NextDeadline()
 	if due {
@@ -112,8 +117,9 @@ func (m *Member[C]) Tick(now time.Duration) bool {
 	return due
 }
 
-// End fails every caller that still waits for the member, including the committed and late waiters that the stopped
-// applier has handed back. End may follow a panic in a turn, so it does not use the core. See also [Member.Refuse].
+// End fails all pending requests when the member stops. The two slices are the waiters that [apply.Runner.Stop] has
+// returned, and End fails them too. End does not call the Raft core, which may have just panicked. See also
+// [Member.Refuse].
 func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late) {
 	if r := m.applying.Restore; r != nil {
 		r.Done()
@@ -140,7 +146,8 @@ func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late
 	m.Applied.close(cause)
 }
 
-// Refuse fails the callers in inputs that will never be passed to Feed, and empties the inputs.
+// Refuse fails every request that is queued in the inputs, and empties them. Use it for inputs that will never be
+// passed to [Member.Feed].
 func (m *Member[C]) Refuse(cause error, in *Inputs[C]) {
 	for _, c := range in.Commands {
 		c.Refused(raft.NotAppended, cause)

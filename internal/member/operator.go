@@ -10,9 +10,10 @@ import (
 // Operator holds the requests that an operator makes to this member directly, without going through the leader.
 type Operator struct {
 	Resets []Reset
-	// Tune, if not nil, takes effect before Feed returns.
+	// Tune, if not nil, sets new timeouts and log retention limits. They take effect before [Member.Feed] returns.
 	Tune *Tuning
-	// Hints, if not nil, replaces the address hints. See [core.Core.SetHints].
+	// Hints, if not nil, replaces the list of addresses that members have reported for themselves. See
+	// [core.Core.SetHints].
 	Hints *[]raft.Peer
 }
 
@@ -32,8 +33,8 @@ type Reset struct {
 	until raft.Index // the index of the new configuration entry
 }
 
-// feedOperator passes the operator's requests to the core. It runs after the other inputs, so that a snapshot that
-// finished before a change of options compacts the log according to the old options.
+// feedOperator passes the operator's requests to the core. It runs after the other inputs, so that new log retention
+// limits don't apply to a snapshot that finished before they were set.
 func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 	for ; len(in.Resets) > 0; in.Resets = in.Resets[1:] {
 		r := in.Resets[0]

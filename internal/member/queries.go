@@ -7,9 +7,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A host may call the methods in this file during a turn and between turns. None of them changes the member.
+// The methods in this file don't change the member, so a host may call them both during and between iterations of the
+// member's event loop.
 
-// Status returns [core.Core.Status]. It allocates, so avoid calling it in every turn.
+// Status returns [core.Core.Status]. It allocates, so avoid calling it in every iteration of the event loop.
 func (m *Member[C]) Status() core.Status { return m.core.Status() }
 
 // Facts returns the member's inputs to the health check. The result shares no memory that the member modifies.
@@ -47,16 +48,19 @@ func (m *Member[C]) Backlogged() bool { return m.core.Backlogged() }
 // Comparison reports whether the member wants to start a comparison of the members' states, and whether one is running.
 func (m *Member[C]) Comparison() (wanted, running bool) { return m.core.Comparison() }
 
-// Compared returns the index of the last state comparison whose result is in the log.
+// Compared returns the log index at which the members last compared digests of their states. Only a comparison whose
+// result is in the log counts.
 func (m *Member[C]) Compared() raft.Index { return m.core.Compared() }
 
 // Sizes returns the core's current size counters. See [core.Sizes].
 func (m *Member[C]) Sizes() core.Sizes { return m.core.Sizes() }
 
-// Unplaced returns the command that a [core.Placed] refers to. Call it from [Hooks].Output.
+// Unplaced returns the proposed command with the given id, which is still waiting for its log position. Call it from
+// [Hooks].Output, with the ID of a [core.Placed] in that output.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 
-// Footprint adds the memory that nearly every turn touches to l, for prefetching.
+// Footprint adds the memory that the member's event loop uses most to the list l, so that the caller can prefetch it
+// into the CPU cache.
 func (m *Member[C]) Footprint(l *prefetch.List) {
 	prefetch.Add(l, m)
 	m.core.Footprint(l)

@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Readable publishes the newest [core.Readable] to concurrent readers. Readers check it against the clocks at the
-// moment of the read, because the goroutine that publishes it may be delayed.
+// Readable shares the newest [core.Readable], the lease and the staleness bound for local reads, with other goroutines
+// without a lock. Readers check for expiry themselves, because the publishing goroutine may be delayed.
 //
-// Invariant: after a jump of the clock, Publish clears leaseEnd and freshAt before it stores the new wallOffset. It
-// stores committed before leaseEnd, and freshIndex before freshAt. Lease and Within load wallOffset first, then the
-// time, then the matching index. So each combination of old and new values that a reader can see was true at some
-// moment since the read began.
+// Invariant: any mix of old and new fields that a reader can see was true at some moment since its read began. The
+// order of the atomic operations ensures this. Publish stores each index (committed, freshIndex) before the matching
+// time (leaseEnd, freshAt). After a clock jump, it clears both times before it stores the new wallOffset. Readers load
+// wallOffset first, then the time, and then the index.
 type Readable struct {
 	tolerance  atomic.Int64
 	wallOffset atomic.Int64
@@ -40,8 +40,8 @@ func (r *Readable) Publish(now *core.Readable) {
 	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
-	// When freshAt is cleared, keep the old freshIndex. A reader that has already loaded the old freshAt still needs
-	// it.
+	// Don't clear r.freshIndex when r.freshAt is cleared. A concurrent reader may have just loaded the old time, and
+	// still needs the index that goes with it.
 	if now.Fresh.At != 0 {
 		r.freshIndex.Store(uint64(now.Fresh.Index))
 	}

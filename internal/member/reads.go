@@ -28,15 +28,15 @@ type Reader interface {
 	Abandoned() bool
 }
 
-// readGroups stores the reads that wait for a read index. Reads that arrive in the same turn form a group, which the
-// core confirms as a whole. Groups have consecutive ids.
+// readGroups stores the reads that wait for a read index. Reads that arrive together form a batch (a group), which
+// shares one read index request. The batches have consecutive ids.
 type readGroups struct {
 	groups [][]*Read // a removed group is nil
 	base   uint64    // the id of groups[0]
 	spare  [][]*Read // empty slices for reuse
 }
 
-// add stores a copy of the group.
+// add stores a copy of a batch of reads, and returns the batch's id.
 func (g *readGroups) add(group []*Read) (id uint64) {
 	var own []*Read
 	if n := len(g.spare); n > 0 {
@@ -46,7 +46,7 @@ func (g *readGroups) add(group []*Read) (id uint64) {
 	return g.base + uint64(len(g.groups)-1)
 }
 
-// remove removes and returns a group, which must exist.
+// remove removes and returns the batch of reads with the given id, which must exist.
 func (g *readGroups) remove(id uint64) []*Read {
 	group := g.groups[id-g.base]
 	g.groups[id-g.base] = nil
@@ -60,7 +60,7 @@ func (g *readGroups) remove(id uint64) []*Read {
 	return group
 }
 
-// reuse recycles the slice of a removed group.
+// reuse keeps the slice of a finished batch of reads, so that a later batch needs no allocation.
 func (g *readGroups) reuse(group []*Read) {
 	clear(group)
 	if len(g.spare) < 16 {
@@ -77,8 +77,8 @@ func (g *readGroups) drain() (all []*Read) {
 	return all
 }
 
-// feedReads asks the core for read indexes for the reads of this turn. Reads that may use a lease form one group, and
-// the remaining reads form another.
+// feedReads asks the core for read indexes for the newly arrived reads. It makes one request for all reads that may use
+// the leader's lease, and one for all other reads.
 func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	all, leased := in.Reads, 0
 	for i, r := range all {

@@ -9,17 +9,17 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// AdminClient sends one admin request to the leader, and resends it to each new leader until the outcome is known. It
-// corresponds to com.alipay.sofa.jraft.CliService.
+// AdminClient sends one admin request to the leader, and resends it to each new leader until the outcome is known. The
+// host executes the step that Next returns, and reports the outcome with Replied or Decided. AdminClient corresponds to
+// com.alipay.sofa.jraft.CliService.
 //
-// A membership change must not be made twice, because the second time would undo what others have changed in between.
-// But a reply may be lost, and a request may arrive late, at a member that leads again by then. So every change carries
-// the index of the configuration that it modifies. The leader makes the change only if that configuration is still the
-// newest, and it recognizes duplicates ([core.Core.Change]). If the caller did not specify an index, the client uses
-// the index of this member's newest configuration. If the leader has a newer configuration, the client retries with the
-// leader's index, unless the change may already have been made.
+// Lost replies and delayed requests must not cause a membership change to be made twice, because the repetition could
+// undo a later change. So each change is a compare-and-swap: it carries the log index of the configuration that it
+// modifies. The leader makes the change only if that configuration is still the newest, and it recognizes duplicates
+// ([core.Core.Change]).
 //
-// The host executes the step that Next returns, and reports the outcome with Replied or Decided.
+// If the caller specified no index, the client uses that of this member's newest configuration. If that index turns out
+// to be stale, the client retries with the leader's index, unless the change may already have been made.
 type AdminClient struct {
 	self    raft.PeerID
 	unit    time.Duration
@@ -35,9 +35,12 @@ type AdminClient struct {
 	// attempt at the same target.
 	wait time.Duration
 
-	accepted bool // target has received the request, but has not finished it
-	lost     int  // the number of unanswered attempts at target; each may still arrive
-	unsure   bool // an earlier attempt may have taken effect, or may still do so
+	// accepted is true if the member last contacted has replied that it is still working on the request.
+	accepted bool
+	// lost counts the attempts that got no reply from the member last contacted. Each of them may still reach that
+	// member.
+	lost   int
+	unsure bool // an earlier attempt may have taken effect, or may still do so
 
 	last      error // why the last attempt did not finish the request
 	cause     error // why the caller stopped waiting
@@ -52,11 +55,17 @@ type AdminStep uint8
 // The steps that [AdminClient.Next] returns.
 const (
 	// AdminWait means that there is nothing to do. Call Next when the leader changes, and at [AdminClient.Deadline].
-	AdminWait     AdminStep = iota
-	AdminSend               // send Bytes to the member To, then call Replied
-	AdminServe              // this member leads: pass Request to its server, then call Decided
-	AdminWithdraw           // withdraw Request from this member's server, which still replies
-	AdminDone               // the outcome is available from [AdminClient.Reply]
+	AdminWait AdminStep = iota
+	// AdminSend asks the host to send AdminAttempt.Bytes to the peer AdminAttempt.To, and then to call
+	// [AdminClient.Replied].
+	AdminSend
+	// AdminServe means that this member is the leader. The host passes the request to the local [AdminServer], and the
+	// reply to [AdminClient.Decided].
+	AdminServe
+	// AdminWithdraw asks the host to cancel the request at the local [AdminServer]. The server replies even to a
+	// cancelled request.
+	AdminWithdraw
+	AdminDone // the outcome is available from [AdminClient.Reply]
 )
 
 // AdminAttempt is one attempt to send a request. It supersedes the previous attempt, whose reply is then ignored.
@@ -69,11 +78,13 @@ type AdminAttempt struct {
 
 // The timeouts of admin requests are relative to a unit of time, which adminUnit returns.
 const (
-	// An attempt counts as lost after adminReplyUnits without a reply. A working server replies once per unit.
+	// adminReplyUnits is how long the client waits for a reply before it considers an attempt lost, as a multiple of
+	// [adminUnit]. A healthy server replies within one adminUnit.
 	adminReplyUnits = 3
-	// The server withdraws a request whose sender has not polled for adminNeglectUnits.
+	// adminNeglectUnits is how long the server waits for a client to poll before it cancels the client's request, as a
+	// multiple of [adminUnit].
 	adminNeglectUnits = 5
-	// The pause between two attempts is one unit divided by adminPauses.
+	// adminPauses sets the pause between two attempts of an admin request, which is [adminUnit] divided by this number.
 	adminPauses = 10
 )
 
@@ -93,9 +104,9 @@ func NewAdminClient(
 	}
 }
 
-// Next returns the next step. leader is the zero Peer if no leader is known, and known is the index of this member's
-// newest configuration. If this member was removed from the group, the client sends no new request, and does not wait
-// for a leader.
+// Next returns the client's next step. The caller passes the current leader, or the zero Peer if there is none, and the
+// log index of this member's newest configuration. If this member was removed from the group, the client sends no new
+// request, and does not wait for a leader.
 func (c *AdminClient) Next(
 	now time.Duration, leader raft.Peer, known raft.Index, removed bool,
 ) (AdminStep, AdminAttempt) {
@@ -154,7 +165,8 @@ func (c *AdminClient) attempt(
 	return step, a
 }
 
-// Deadline returns when to call Next again. It returns false if Next has nothing to do until the host reports an event.
+// Deadline returns when to call Next again. It returns false if no timer is needed, because the client only waits for
+// an event such as a reply or a new leader.
 func (c *AdminClient) Deadline() (time.Duration, bool) {
 	if c.inFlight {
 		return c.wait, c.target != c.self
@@ -202,7 +214,8 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 	if r.Known && !c.accepted && c.lost > 0 {
 		c.lost-- // the server knows the request, so one of the lost attempts did arrive
 	}
-	// If a server accepted the request earlier and no longer knows it, that server has restarted.
+	// Record whether the request may take effect without this client learning of it. One such case is a server that
+	// accepted the request earlier but no longer knows it, which means that the server has restarted.
 	c.unsure = c.unsure || c.lost > 0 || c.accepted && !r.Known || r.Unknown
 	c.inFlight, c.accepted, c.lost = false, r.Pending, 0
 	c.wait = now + c.unit/adminPauses

@@ -54,7 +54,6 @@ type AdminTask struct {
 	Withdrawn error
 }
 
-// do passes the task to the core.
 func (t *AdminTask) do(now time.Duration, c *core.Core) {
 	switch {
 	case t.Withdrawn != nil:
@@ -69,7 +68,8 @@ func (t *AdminTask) do(now time.Duration, c *core.Core) {
 }
 
 const (
-	maxAdminOpen    = 64 // the limit of requests without an outcome
+	// maxAdminOpen limits how many admin requests may be in progress at once.
+	maxAdminOpen    = 64
 	maxAdminDecided = 64 // the limit of cached replies to remote requests
 	// maxAdminWaiting limits the remote callers that may block until there is an outcome. Each occupies one of the
 	// transport's request slots, which the snapshot transfers of all groups also need. Further callers are told to poll
@@ -85,9 +85,11 @@ func NewAdminServer(electionTimeout time.Duration) *AdminServer {
 	return &AdminServer{unit: adminUnit(electionTimeout)}
 }
 
-// Receive handles a request. A local caller gets its reply when the outcome is known. A remote caller is told to poll
-// again after a while. A remote caller may poll even if it is no longer authorized to send new requests, because the
-// pending request may have removed that caller from the group.
+// Receive handles an admin request. A local caller gets its reply when the outcome is known. If that takes long, a
+// remote caller gets a Pending reply, and polls by sending the request again.
+//
+// Only a new request needs authorization. Polling does not, because the request may have removed its own sender from
+// the group.
 func (s *AdminServer) Receive(now time.Duration, r AdminRequest, who AdminCaller) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool {
 		return q.ID == r.ID && q.From == r.From
@@ -152,7 +154,8 @@ func (s *AdminServer) withdraw(q *trackedRequest, cause error) {
 		return
 	}
 	q.withdrawn = true
-	if q.Op == OpTransfer { // a transfer can't be undone
+	// A leadership transfer can't be cancelled, so reply at once that its outcome is unknown.
+	if q.Op == OpTransfer {
 		s.decide(q.number, AdminReply{Err: cause, Unknown: true})
 		return
 	}
@@ -230,7 +233,8 @@ func (s *AdminServer) Transferred(t *core.Transferred) {
 func (s *AdminServer) decide(number uint64, r AdminReply) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool { return q.number == number })
 	if i < 0 || s.requests[i].decided {
-		return // the transfer was withdrawn
+		// The callers already got a reply when the request, a leadership transfer, was withdrawn.
+		return
 	}
 	q := s.requests[i]
 	q.decided, q.reply = true, r

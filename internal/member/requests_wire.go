@@ -45,8 +45,8 @@ type AdminRequest struct {
 
 // AdminReply answers an admin request.
 type AdminReply struct {
-	// Unauthorized means that the request is new, and its Allowed field was not set. It is not encoded: the host checks
-	// the sender's authorization, and then passes the request to the server again.
+	// Unauthorized is the server's reply to a new remote request without AdminRequest.Allowed. It is never sent over
+	// the network. It prompts the host to check the sender's authorization, and then to resubmit the request.
 	Unauthorized bool
 	Pending      bool // there is no outcome yet, so the client must poll again
 	Known        bool // the server had received the request before
@@ -69,13 +69,15 @@ const (
 	adminMinBytes     = adminHeadBytes + 4
 
 	// The remaining constants limit what is accepted from another member.
-	adminMaxBytes    = 512 << 10 // a reply lists all members, and its error text may list them again
-	adminMaxNumber   = 1 << 62   // higher than any log index, as in package transport
+	adminMaxBytes = 512 << 10 // a reply lists all members, and its error text may list them again
+	// adminMaxNumber is an exclusive upper bound on the log indexes in a message. Package transport has the same bound.
+	adminMaxNumber   = 1 << 62
 	adminMaxPatience = 1000 * time.Hour
 	// adminMaxNamed limits the number of edits plus peers in a request, because the leader compares them pairwise.
-	adminMaxNamed  = 4096
-	adminMaxLists  = 4 * adminMaxNamed // the limit of msgpack lists and maps in one message
-	adminMaxErrors = 64                // a later release may know more errors than this one
+	adminMaxNamed = 4096
+	adminMaxLists = 4 * adminMaxNamed // the limit of msgpack lists and maps in one message
+	// adminMaxErrors limits the number of error codes in a reply. It leaves room for codes that later releases may add.
+	adminMaxErrors = 64
 )
 
 type wirePeer struct {
@@ -91,12 +93,13 @@ type wireEdit struct {
 }
 
 type wireAdminRequest struct {
-	ID       uint64     `codec:"id"`
-	Op       uint8      `codec:"op"`
-	Edits    []wireEdit `codec:"edits,omitempty"`
-	IfIndex  uint64     `codec:"if_index,omitempty"`
-	To       string     `codec:"to,omitempty"`
-	Patience int64      `codec:"patience,omitempty"` // in milliseconds
+	ID      uint64     `codec:"id"`
+	Op      uint8      `codec:"op"`
+	Edits   []wireEdit `codec:"edits,omitempty"`
+	IfIndex uint64     `codec:"if_index,omitempty"`
+	To      string     `codec:"to,omitempty"`
+	// Patience is how long the client will keep repeating the request, in milliseconds, or 0 for no limit.
+	Patience int64 `codec:"patience,omitempty"`
 }
 
 type wireAdminReply struct {
@@ -165,7 +168,7 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 	return r, nil
 }
 
-// countEditsAndPeers returns the number that adminMaxNamed limits.
+// countEditsAndPeers returns the number of edits plus the number of peers and learners that they list.
 func countEditsAndPeers(edits []message.Edit) (n int) {
 	for _, e := range edits {
 		n += 1 + len(e.Peers) + len(e.Learners)
@@ -313,7 +316,8 @@ func open(magic string, b []byte, w any) error {
 	if len(b) > adminMaxBytes {
 		return corrupt("the message is too large: %d bytes", len(b))
 	}
-	body = bytes.Clone(body[adminHeadBytes:]) // the decoded value may refer to it
+	// Copy the input, because the decoded value may share memory with it.
+	body = bytes.Clone(body[adminHeadBytes:])
 	return decodeMap(body, w)
 }
 
@@ -324,7 +328,8 @@ func decodeMap(body []byte, w any) error {
 	if len(body) == 0 || body[0]>>4 != 0x8 && body[0] != 0xde && body[0] != 0xdf {
 		return corrupt("%.8x does not begin a map", body)
 	}
-	var all any // keeps the fields that this release does not know
+	// Decode into a generic value, so that fields unknown to this release survive the re-encoding below.
+	var all any
 	if err := codec.NewDecoderBytes(body, newHandle()).Decode(&all); err != nil {
 		return corrupt("%v", err)
 	}

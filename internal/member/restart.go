@@ -16,7 +16,8 @@ import (
 type Recovered struct {
 	// Kept is the last index that a durable state machine already had in its own storage. See fsm.Durable.
 	Kept raft.Index
-	// Snapshot is the newest usable snapshot. It provides whatever state the state machine did not have.
+	// Snapshot is the newest usable snapshot. The state machine was restored from it, unless the state machine's own
+	// storage was at least as recent.
 	Snapshot raft.SnapshotMeta
 	// Damaged is the newest snapshot that was skipped as unusable. Its last entry and configuration are still known.
 	Damaged raft.SnapshotMeta
@@ -86,8 +87,9 @@ func openVerified(
 // Different commands could later be committed at those indexes.
 func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	last := max(log.Last.Index, r.Snapshot.Last.Index)
-	// After an import, the log's first entry is a configuration. If the state machine claims to have applied a command
-	// at the index of a configuration, it was following a different log.
+	// A state machine can't have applied a command at an index where this log has a configuration entry. If it claims
+	// so, its data comes from a different log. This can happen after a backup is imported, because the new log starts
+	// with a configuration entry.
 	isCommand := r.Kept <= max(r.Snapshot.Last.Index, r.Damaged.Last.Index) ||
 		!slices.ContainsFunc(log.Configurations, func(e raft.Entry) bool { return e.Index == r.Kept })
 	if r.Kept <= last && isCommand {

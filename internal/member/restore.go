@@ -9,44 +9,49 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Restore sends a backup through the log of a running group, as a sequence of chunks. Every member stages the chunks,
-// and replaces its state when it applies the last one. If the outcome of a chunk is unknown, that chunk and all later
-// ones are sent again; members ignore chunks that they have already staged. The last chunk takes effect, so it is sent
-// only when all others are staged.
+// Restore sends a backup through the log of a running group. The host proposes the entries that Next returns, and
+// reports each outcome with Settled. There are three phases.
 //
-// Two steps come before the chunks. First, Restore sends the two entries that start a trial restore ([apply.Trial]). It
-// repeats them until the trial has a result, because a command may be appended between them. Second, it pads the log up
-// to the backup's index. See [padding].
+// First, two entries make this member test whether its state machine can read the backup ([apply.Trial]). The test is
+// skipped if a command is appended between them, so they are repeated until the test has a result.
 //
-// The host proposes the chunks that Next returns, and reports each outcome with Settled.
+// Second, no-op entries extend the log up to the backup's last index. See [padding].
+//
+// Third, the backup is sent in chunks, which every member collects in temporary storage. If a chunk's outcome is
+// unknown, that chunk and all later ones are sent again, and members ignore the duplicates. The final chunk makes the
+// members replace their state, so it is sent only after all other chunks are confirmed.
 type Restore struct {
 	id    uint64
 	size  int64
 	sum   uint32
 	chunk int64
-	tried bool // the trial restore has succeeded
+	// tried is true once this member has confirmed that its state machine can read the backup.
+	tried bool
 
 	padding padding
 
-	next     uint32        // the chunk to send next
-	staged   uint32        // the number of chunks that every member has, or will have
+	next uint32 // the chunk to send next
+	// staged is the number of backup chunks that are known to be committed and accepted.
+	staged   uint32
 	inFlight []sentChunk   // oldest first
 	pause    time.Duration // the backoff before the next resend
 
-	// resend is set when a chunk was lost. Once nothing is in flight and resendAt has passed, sending resumes at chunk
-	// number staged.
+	// resend is set when proposing a chunk has failed temporarily. Once nothing is in flight and the time resendAt has
+	// passed, sending resumes at the first unconfirmed chunk.
 	resend   bool
 	resendAt time.Duration
 
 	ending bool // the last chunk is in flight
-	lost   bool // the last chunk was sent before, and its outcome is unknown
+	// lost is true if an earlier attempt to propose the final chunk has an unknown outcome, so the restore may have
+	// taken effect.
+	lost bool
 
 	over    bool
 	outcome raft.Outcome
 	err     error
 }
 
-// sentChunk is a chunk in flight.
+// sentChunk tracks the outcome of a backup chunk that has been proposed.
 type sentChunk struct {
 	number  uint32
 	settled bool // the outcome is known
@@ -62,8 +67,8 @@ const (
 	lastRestorePause  = time.Second
 )
 
-// NewRestore starts restoring a backup that was taken at index last. The backup has size bytes and the CRC-32C sum, and
-// is sent in chunks of at most chunk bytes. id must be random; it identifies the restore.
+// NewRestore starts restoring a backup. The id identifies the restore, and must be random. The other arguments are the
+// backup's last log index, its size in bytes, its CRC-32C, and the maximum size of a chunk.
 func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *Restore {
 	return &Restore{
 		id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause,
@@ -71,10 +76,12 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 	}
 }
 
-// TrialID returns the [apply.Trial].ID that identifies the trial restore of this backup.
+// TrialID returns the ID of the test restore ([apply.Trial]) that checks the backup on one member before it is sent to
+// the others.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// Pending returns the ID under which members may have staged chunks. The host needs it to abandon the restore.
+// Pending returns the restore ID under which the members may be storing an incomplete backup. The host needs the ID to
+// abort the restore.
 func (r *Restore) Pending() uint64 {
 	if r.tried {
 		return r.id
@@ -162,7 +169,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 			continue
 		}
 		switch err := r.stagingError(&oldest); {
-		case r.resend: // this chunk will be resent, whatever its outcome
+		// An earlier chunk has failed, so this chunk will be resent too. Ignore its outcome.
+		case r.resend:
 		case err == nil:
 			r.staged++
 			r.pause = firstRestorePause
@@ -177,7 +185,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	}
 }
 
-// settleTrial handles the outcome of one of the two entries that start the trial restore.
+// settleTrial handles the outcome of either of the two log entries that make this member test the backup
+// ([apply.Trial]). The second entry's result says whether the backup is readable.
 func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 	verdict, _ := s.result.(*apply.Verdict)
 	switch {
@@ -198,7 +207,8 @@ func (r *Restore) resendLater(now time.Duration) {
 	r.pause = min(2*r.pause, lastRestorePause)
 }
 
-// stagingError returns why a chunk does not count as staged, or nil if it does.
+// stagingError returns nil if the proposed backup chunk was committed and accepted. Otherwise it returns why the
+// proposal failed or the chunk was rejected.
 func (r *Restore) stagingError(s *sentChunk) error {
 	refused, _ := s.result.(error)
 	switch {
@@ -207,7 +217,9 @@ func (r *Restore) stagingError(s *sentChunk) error {
 		r.ending = false
 		return s.err
 	case refused != nil && !errors.Is(refused, apply.ErrRestoreEnded):
-		r.lost = false // members reject the backup, so they also rejected an earlier last chunk
+		// The members have rejected the backup itself, so no earlier attempt with an unknown outcome can have restored
+		// it.
+		r.lost = false
 	}
 	r.ending = false
 	return refused
@@ -221,7 +233,7 @@ func isTransient(err error) bool {
 		!errors.Is(err, raft.ErrCorrupt)
 }
 
-// Staged returns the number of chunks that every member has, or will have.
+// Staged returns the number of backup chunks that are known to be committed and accepted.
 func (r *Restore) Staged() int { return int(r.staged) }
 
 // End aborts the restore, unless it is over.
@@ -235,8 +247,9 @@ func (r *Restore) End(cause error) {
 	}
 }
 
-// Outcome returns the outcome once the restore is over. With [raft.NotAppended] every member keeps its state. After any
-// error the host must propose a chunk with Abandon, so that members discard the chunks that they have staged.
+// Outcome returns the outcome once the restore is over. [raft.NotAppended] means that no member's state was replaced.
+// After any error, the host must propose a RestoreChunk with its Abandon flag set, so that the members discard the
+// partial backup.
 func (r *Restore) Outcome() (o raft.Outcome, err error, over bool) {
 	return r.outcome, r.err, r.over
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// PaddingWindow is the limit of padding entries in flight.
+// PaddingWindow limits how many no-op entries may be in flight while a restore extends the log up to the backup's
+// index.
 const PaddingWindow = 4096
 
-// padding extends the log up to the index of a backup, with entries that have no effect in any release. State machines
-// use log indexes as ids and revisions, so a command after a restore must get a higher index than any that the restored
-// state has seen.
+// padding tracks the no-op entries that are appended before a restore, until the log reaches the backup's last index.
+// State machines use log indexes as ids and revisions, so commands after the restore must get higher indexes than any
+// in the backup. All releases of this library treat these entries as no-ops.
 type padding struct {
 	goal     raft.Index // the index of the last entry in the backup
 	reached  raft.Index // the highest index that is known to be committed
@@ -30,8 +31,8 @@ func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
 	return p, true
 }
 
-// settlePadding handles the outcome of a padding entry. Order and exact count don't matter, because an extra entry is
-// harmless.
+// settlePadding handles the outcome of one of the no-op entries that extend the log up to the backup's index. These
+// entries are not tracked individually, because an extra one is harmless.
 func (r *Restore) settlePadding(now time.Duration, err error) {
 	r.padding.inFlight--
 	switch {

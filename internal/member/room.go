@@ -2,9 +2,10 @@ package member
 
 import "time"
 
-// A member with its own log takes a snapshot when the disk is full, so that it can compact the log. On a shared log all
-// members would do that at once, and their snapshots need space too. So there the host picks the few members whose
-// entries keep space from being freed, and sets [Inputs].Shed for them.
+// This file frees log space when the disk is full. A member with its own log takes a snapshot, so that it can compact
+// the log. If many groups share a log, their members must not all do that at once, because snapshots need space too.
+// The host instead picks the few members whose entries keep space from being freed, and asks them to compact by setting
+// [Inputs].Shed.
 
 // onDiskFull is called when the log has just run out of space.
 func (m *Member[C]) onDiskFull() {

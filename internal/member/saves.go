@@ -19,14 +19,15 @@ import (
 // snapshot, and reports the outcome with End.
 type SaveSchedule struct {
 	policy snapshot.Policy
-	// marks is set if the state machine is durable, so that a metadata-only snapshot (a mark) is usually enough.
+	// marks is set if the state machine persists its own state (fsm.Durable). Snapshots then usually contain only
+	// metadata.
 	marks   bool
 	rand    *rand.Rand
 	applied raft.Index
 	bytes   int64 // the total size of the entries applied since startup
 
-	// covered is the last index of the newest snapshot, coveredAt is when that snapshot was recorded, and coveredBytes
-	// is the value of bytes at that index.
+	// These fields describe the newest snapshot: its last index (covered), when it was recorded (coveredAt), and how
+	// many bytes of entries had been applied up to that index (coveredBytes).
 	covered      raft.Index
 	coveredAt    time.Duration
 	coveredBytes int64
@@ -40,14 +41,16 @@ type SaveSchedule struct {
 	asked   bool // a caller waits for a snapshot
 	working bool // a snapshot is being taken
 
-	// wanted says who needs the next snapshot to contain the state.
+	// wanted records the pending requests for a full snapshot, as opposed to a metadata-only one.
 	wanted stateDemand
-	// taking is like wanted, for the snapshot that is being taken, or else for the last attempt.
+	// taking records who requested that the current snapshot contain the full state. If no snapshot is in progress, it
+	// describes the last attempt.
 	taking stateDemand
-	// noMark is the time until which the policy triggers no metadata-only snapshot. See offerTime.
+	// noMark is the time until which automatic metadata-only snapshots are suspended, so that another member can start
+	// installing the latest full snapshot. See offerTime.
 	noMark time.Duration
-	// offered is set if another member has asked for a snapshot since the last call of Next. That request expires at
-	// neededUntil.
+	// offered is set if another member has requested a snapshot since the last call of Next. Next then sets
+	// neededUntil, the time at which the request expires.
 	offered     bool
 	neededUntil time.Duration
 
@@ -72,9 +75,10 @@ type SaveStep uint8
 
 // The steps that [SaveSchedule.Next] returns.
 const (
-	SaveWait   SaveStep = iota // do nothing until a change or [SaveSchedule.Deadline]
-	SaveBegin                  // take a snapshot, then call End
-	SaveExists                 // the newest snapshot is up to date: return it to the waiting callers
+	// SaveWait means that no snapshot should start now. Call Next again after any event, or at [SaveSchedule.Deadline].
+	SaveWait   SaveStep = iota
+	SaveBegin           // take a snapshot, then call End
+	SaveExists          // the newest snapshot is up to date: return it to the waiting callers
 )
 
 const (
@@ -83,9 +87,9 @@ const (
 	minSaveBytes   = 64 << 20
 	firstSavePause = 250 * time.Millisecond
 	lastSavePause  = time.Minute
-	// By default, an applied entry is in a snapshot after about minSaveInterval, because a member that starts without a
-	// quorum can read or export only its snapshot. The interval is longer for a large state, so that these periodic
-	// snapshots write at most quietBytesPerSecond on average.
+	// minSaveInterval is the default interval between periodic snapshots. They matter because a member that restarts
+	// without a quorum can read or export only the state in its snapshot. For a large state the interval is longer, so
+	// that periodic snapshots write at most quietBytesPerSecond on average.
 	minSaveInterval     = 10 * time.Minute
 	quietBytesPerSecond = 256 << 10
 	// restorePatience is how long a restore may make no progress before a member that wants to take a
@@ -101,8 +105,9 @@ const (
 	needTime = 2 * lastSavePause
 )
 
-// NewSaveSchedule returns the schedule of a member that has started from the snapshot from, which is zero if there was
-// none. p must have its defaults filled in. marks is set if the state machine stores its own state; see fsm.Durable.
+// NewSaveSchedule returns the snapshot schedule of a starting member. The policy p must have its defaults filled in.
+// The flag marks says that the state machine persists its own state (fsm.Durable). The last argument is the snapshot
+// that the member started from, or zero if there was none.
 func NewSaveSchedule(
 	p snapshot.Policy, marks bool, seed uint64, now time.Duration, from raft.SnapshotMeta,
 ) *SaveSchedule {
@@ -113,8 +118,8 @@ func NewSaveSchedule(
 	return s
 }
 
-// Covered records that a snapshot is durable, whether it was taken here or installed. bytes is the applier's byte count
-// at the snapshot's last index, or 0 if that is unknown.
+// Covered records that a snapshot is durable, whether it was taken here or installed. The last argument is the total
+// size of the entries applied from startup to the snapshot's last index, or 0 if that is unknown.
 func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, bytes int64) {
 	if newest.Last.Index < s.covered {
 		return
@@ -142,7 +147,8 @@ func (s *SaveSchedule) drawThresholds() {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
 	usual := max(s.newestBytes, minSaveBytes)
-	// The next snapshot will be metadata-only and small, even if the last one was a full snapshot for another member.
+	// Ignore the size of the last snapshot if the state machine persists its own state. Its regular snapshots contain
+	// only metadata, even if the last one was a full snapshot for another member.
 	if s.marks {
 		usual = minSaveBytes
 	}
@@ -179,8 +185,8 @@ func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	return newest < s.covered
 }
 
-// Offer schedules a full snapshot for another member to install, unless one is already being taken. A large state takes
-// long to save, and that member keeps asking in the meantime.
+// Offer schedules a full snapshot for another member to install. If a full snapshot is already being taken, no second
+// one is scheduled, because the other member repeats its request while it waits.
 func (s *SaveSchedule) Offer() {
 	s.offered = true
 	if s.working && s.WithState() {
@@ -208,7 +214,8 @@ func (s *SaveSchedule) due(now time.Duration) bool {
 // canReplaceNewest reports whether anything has been applied, and the state is at least as new as the newest snapshot.
 func (s *SaveSchedule) canReplaceNewest() bool { return s.applied > 0 && s.applied >= s.covered }
 
-// dueWithoutDemand reports whether a snapshot is due because of the policy, or because the newest one is damaged.
+// dueWithoutDemand reports whether a snapshot is due even if nobody has requested one: either a threshold of the policy
+// is reached, or the newest snapshot is damaged.
 func (s *SaveSchedule) dueWithoutDemand(now time.Duration) bool {
 	if s.replace {
 		return s.canReplaceNewest()
@@ -221,13 +228,13 @@ func (s *SaveSchedule) dueWithoutDemand(now time.Duration) bool {
 		s.every > 0 && now-s.coveredAt >= s.every
 }
 
-// Due reports whether Next has something to do.
+// Due reports whether a snapshot should be started now.
 func (s *SaveSchedule) Due(now time.Duration) bool {
 	return !s.working && (s.asked || now >= s.quietUntil && s.due(now))
 }
 
-// Next returns the next step. applied is the current applied index, which may be higher than the one reported to
-// Applied. newest is the newest snapshot in the store, or zero if there is none.
+// Next decides whether to take a snapshot now. The caller passes the current applied index, which may be ahead of the
+// last call of [SaveSchedule.Applied], and the store's newest snapshot, or zero if there is none.
 func (s *SaveSchedule) Next(
 	now time.Duration, applied raft.Index, newest raft.SnapshotMeta,
 ) SaveStep {
@@ -261,9 +268,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since returns the size of the entries that were applied since the state was captured for the snapshot in progress.
-// last and bytes are the applier's index and byte count at that capture. The snapshot is overdue if the log has already
-// grown enough to trigger the next snapshot, or if the newest snapshot is damaged.
+// Since returns how many bytes of entries have been applied since the snapshot in progress captured the state. The
+// arguments are the applied index and the total of applied bytes at the time of that capture. overdue is true if the
+// log has already grown enough to trigger another snapshot, or if the newest snapshot is damaged.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||
@@ -273,8 +280,10 @@ func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdu
 // Working reports whether a snapshot is being taken.
 func (s *SaveSchedule) Working() bool { return s.working }
 
-// End reports the outcome of a snapshot, and returns the backoff before the next attempt. If the snapshot was blocked
-// by a backup restore that has stalled for restorePatience, End also returns that restore, for the host to abort.
+// End records the outcome of an attempt to take a snapshot, and returns the backoff before the next attempt.
+//
+// No snapshot can be taken while a backup is being restored. If such a restore has made no progress for the duration
+// restorePatience, the second result identifies it, and the host must abort it.
 func (s *SaveSchedule) End(
 	now time.Duration, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -283,7 +292,9 @@ func (s *SaveSchedule) End(
 		s.wanted.member = true
 	}
 	switch {
-	case err == nil && s.wanted.member: // keep the backoff, because the full snapshot is still outstanding
+	// This snapshot succeeded, but another member is still waiting for a full snapshot. Keep the backoff for that
+	// attempt.
+	case err == nil && s.wanted.member:
 	case err == nil:
 		s.pause = 0
 		if s.marks && s.taking.member {
@@ -314,7 +325,8 @@ func (s *SaveSchedule) Deadline() (time.Duration, bool) {
 		return 0, false
 	case s.due(s.quietUntil):
 		return s.quietUntil, true
-	case s.noMark > 0: // entries that are applied in the meantime may make a snapshot due at noMark
+	// Automatic snapshots are suspended until the time s.noMark. Check again then, because one may have become due.
+	case s.noMark > 0:
 		return max(s.quietUntil, s.noMark), true
 	case s.every > 0 && s.applied > s.covered:
 		return max(s.coveredAt+s.every, s.quietUntil), true

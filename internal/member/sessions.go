@@ -10,12 +10,16 @@ import (
 // Retry says what to wait for before a command of a session is proposed again.
 type Retry uint8
 
-// The reasons to wait.
+// These values say whether and when a failed command is proposed again.
 const (
-	RetryNever    Retry = iota // the outcome is final
-	RetryLeader                // until a leader is known
-	RetryTransfer              // until another member leads, or the transfer has failed
-	RetryProgress              // until pending commands are done
+	// RetryNever means that the command's outcome is final.
+	RetryNever Retry = iota
+	// RetryLeader means to retry once a leader is known.
+	RetryLeader
+	// RetryTransfer means to retry once the current leadership transfer has succeeded or failed.
+	RetryTransfer
+	// RetryProgress means that too many commands are pending: retry once some of them have been applied.
+	RetryProgress
 )
 
 // Attempts decides whether to retry one command. A command of a session can be retried until its outcome is known,
@@ -23,13 +27,15 @@ const (
 type Attempts struct {
 	// Plain is set if the command belongs to no session. It is then retried only if it was not appended.
 	Plain bool
-	// All is set if this value tracks every attempt of the command: nobody else has proposed it, or will do so.
+	// All is set if every attempt to propose the command is recorded here, because no other caller has proposed it or
+	// will do so.
 	All   bool
 	maybe bool // an earlier attempt may have been appended
 }
 
-// Failed records a failed attempt, and returns whether and when to retry. The returned outcome is the one to report if
-// the result is [RetryNever], or if the caller gives up.
+// Failed records a failed attempt to propose the command, and returns whether and when to retry. The second result is
+// the outcome to report to the client if no retry follows, either because of [RetryNever] or because the caller gives
+// up.
 func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	is := func(err error) bool { return errors.Is(cause, err) }
 	if a.Plain && (o != raft.NotAppended || !is(raft.ErrNoLeader) && !is(raft.ErrTransferring)) {
@@ -37,11 +43,15 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	}
 	if is(raft.ErrSessionExpired) {
 		if o == raft.Unknown && a.All && !a.maybe {
-			o = raft.NotAppended // this was the only attempt, and the group ignored it
+			// The command certainly had no effect: this attempt was rejected because the session had expired, and no
+			// other attempt reached the log.
+			o = raft.NotAppended
 		}
 		return RetryNever, o
 	}
-	if is(raft.ErrCompacted) { // a snapshot has replaced the entry; a retry gets the result from its sessions
+	// An installed snapshot has replaced the command's entry, so this member never saw the result. Retry: if the
+	// command was applied, the session table returns the stored result.
+	if is(raft.ErrCompacted) {
 		a.maybe = true
 		return RetryLeader, o
 	}
@@ -66,9 +76,12 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 
 // Numbers assigns sequence numbers to the commands of a session, and tracks which of them are unanswered.
 type Numbers struct {
-	last     uint64
-	answered uint64          // all commands up to this number are answered, or won't be retried
-	later    map[uint64]bool // the answered commands with higher numbers
+	last uint64
+	// answered is the sequence number up to which every command has got its reply or has been given up.
+	answered uint64
+	// later holds the sequence numbers of commands that finished out of order, while an earlier command is still
+	// outstanding.
+	later map[uint64]bool
 }
 
 // Next returns the number of the next command, and the number up to which all commands are answered. It returns false
@@ -81,7 +94,8 @@ func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	return n.last, n.answered, true
 }
 
-// Answered records that a command won't be retried. It reports whether that has made room for more commands.
+// Answered records that the command with the given sequence number won't be retried. It reports whether the window of
+// outstanding commands has advanced, so that Next can assign more numbers.
 func (n *Numbers) Answered(number uint64) (room bool) {
 	if n.later == nil {
 		n.later = map[uint64]bool{}

@@ -2,9 +2,9 @@ package member
 
 import "slices"
 
-// TrimCache evicts the cached entries that are no longer needed, and calls affords with the size of the rest. If
-// affords returns false, the member also evicts the entries that it can read from disk again, and switches to small
-// apply batches. A host with a shared memory budget calls TrimCache at the end of a turn.
+// TrimCache evicts the cached log entries that are no longer needed, and asks the callback whether the remaining bytes
+// fit the memory budget. If they don't, the member also evicts the entries that it can reread from disk, and applies
+// entries in smaller batches. A host whose members share a budget calls TrimCache after an iteration of the event loop.
 func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	if affords(m.core.EvictUnneeded()) {
 		m.core.SetMaxApplyBytes(m.maxApplyBytes)
@@ -14,8 +14,8 @@ func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	m.core.SetMaxApplyBytes(m.minApplyBytes)
 }
 
-// Shrink frees the buffers that a busy member keeps for speed. The host calls it between turns, when the member has
-// been idle for a while. Waiting callers are not affected.
+// Shrink frees the buffers that a busy member keeps for speed. The host calls it between iterations of the event loop,
+// when the member has been idle for a while. Pending requests are not affected.
 func (m *Member[C]) Shrink() {
 	m.core.Shrink()
 	m.applying.Shrink()

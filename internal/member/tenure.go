@@ -7,21 +7,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tenure is a period of exclusive leadership, in which a member may run leader-only work: it leads with a lease, and
-// has applied everything that earlier leaders acknowledged. The zero value means that there is no such period.
+// Tenure is a period of exclusive leadership, in which a member may run leader-only work. During a tenure, the member
+// has a leader lease, and has applied everything that earlier leaders acknowledged. The zero value means that there is
+// no such period.
 //
-// The member's next turn may be delayed. So the host must end a tenure on its own at End, and must check
-// [Readable.Lease] before it starts work.
+// The member's event loop may be delayed, and report an expired lease too late. So the host must itself stop the work
+// at the time End, and must check [Readable.Lease] before it starts any work.
 type Tenure struct {
 	Term raft.Term
-	End  time.Duration // when the tenure expires, unless it is renewed
+	// End is when the leader's lease expires, unless it is renewed.
+	End time.Duration
 }
 
-// tenure is the state from which updateTenure computes the current Tenure.
+// tenure is the state that a member needs to determine its current period of exclusive leadership ([Tenure]).
 type tenure struct {
-	reported Tenure     // the value last passed to Host.SetTenure
-	term     raft.Term  // the last term in which the member had a lease
-	after    raft.Index // the commit index when the member first had a lease in that term
+	reported Tenure    // the value last passed to Host.SetTenure
+	term     raft.Term // the last term in which the member had a lease
+	// after is the commit index at the time when this leader got the first lease of its term. Leader-only work waits
+	// until that index is applied.
+	after raft.Index
 }
 
 // updateTenure notifies the host if the period of exclusive leadership has begun, ended or been extended.

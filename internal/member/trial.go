@@ -13,21 +13,23 @@ import (
 // out whether it is readable. The applier blocks during each step.
 type Trial struct {
 	Store snapshot.Store
-	// Save takes a snapshot of the current state. If it returns [raft.ErrBusy], the trial is postponed.
+	// Save takes a snapshot of the current state, before a backup is test-restored over it. If Save returns
+	// [raft.ErrBusy], the test is postponed.
 	Save func() (raft.SnapshotMeta, error)
 	// Damaged is called if the snapshot that Save took can't be read back.
 	Damaged func()
-	// Run calls [apply.Trial.Run] while it blocks reads of the state machine, and then closes own.
+	// Run test-restores the backup with [apply.Trial.Run], and blocks reads of the state machine meanwhile. Its
+	// argument is the snapshot of the member's real state, which Run must close.
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 
-// ErrNotTried means that a trial restore was skipped, because this member could not take the snapshot from which it
-// would restore its own state afterwards.
+// ErrNotTried means that a backup could not be test-restored, because this member failed to take a snapshot first. The
+// test overwrites the member's state, so the snapshot is needed to undo it.
 var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
 	"and that failed")
 
-// Try restores a backup on this member's state machine as a trial, and returns whether the backup is readable. It
-// returns nil if the trial was postponed; the sender then asks again.
+// Try tests whether this member's state machine can read a backup, if necessary by restoring it temporarily. It returns
+// nil if the test had to be postponed, in which case [Restore] triggers it again.
 func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	if v := t.Check(backup); v != nil {
 		return v
@@ -44,7 +46,8 @@ func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	return h.Run(own)
 }
 
-// saveOwn takes, verifies and opens the snapshot from which the member's own state is restored after the trial.
+// saveOwn takes, verifies and opens a snapshot of the member's current state. The member needs the snapshot to get its
+// state back after test-restoring a backup.
 func (h Trial) saveOwn(t apply.Trial) (snapshot.Reader, error) {
 	meta, err := h.Save()
 	if err != nil {
