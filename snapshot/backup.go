@@ -15,8 +15,10 @@ const (
 	exportMagic   = "JRAFTEXP"
 	exportEnd     = "JRAFTEND"
 	exportVersion = 1
-	exportHead    = 12 // bytes: magic, version
-	exportTail    = 12 // bytes: exportEnd, the manifest's checksum
+	// exportHead is the size in bytes of an export's header: the magic string and the version.
+	exportHead = 12
+	// exportTail is the size in bytes of an export's trailer: the string exportEnd and the manifest's checksum.
+	exportTail = 12
 )
 
 // Export writes a whole snapshot: a header, the manifest, the content of all files, and a trailer. Without the

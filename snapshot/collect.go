@@ -18,7 +18,7 @@ const servedFor = time.Minute
 // Collect removes the snapshots that are no longer needed. If a removal fails, a later call retries it.
 func (f *Files) Collect(now time.Duration) error { return f.collect(now, func(*published) {}) }
 
-// collect implements Collect. It calls the function before for each snapshot that it is about to remove.
+// collect implements Collect. It passes each snapshot to the callback just before removing that snapshot.
 func (f *Files) collect(now time.Duration, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
@@ -41,8 +41,8 @@ func (f *Files) removeOld() error {
 	return err
 }
 
-// unlistSurplus removes from f.published, and returns, the snapshots that are older than the newest Keep intact
-// snapshots and are not in use.
+// unlistSurplus removes the snapshots that are no longer needed from f.published, and returns them. It keeps the newest
+// snapshots until it has Options.Keep intact ones, and any older snapshot that is in use.
 func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -62,8 +62,9 @@ func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	return surplus
 }
 
-// discard removes the snapshot directory called name. The caller has already taken the snapshots in unlisted out of
-// f.published. After an error, discard puts back those whose directories still exist.
+// discard deletes the snapshot directory with the given name. The first argument has the directory's records, which the
+// caller has already removed from f.published. If the deletion fails and the directory still exists, discard puts the
+// records back.
 func (f *Files) discard(unlisted []*published, name string) error {
 	err := f.remove(name)
 	if err != nil {
@@ -102,7 +103,7 @@ func (f *Files) collectInstalls() error {
 	})
 }
 
-// removeInstalls removes the directories of the installs for which useless returns true.
+// removeInstalls removes the directory of each unfinished snapshot download for which the callback returns true.
 func (f *Files) removeInstalls(useless func(name string, last raft.LogID) bool) error {
 	names, _, err := f.listOwn()
 	if err != nil {

@@ -50,7 +50,7 @@ func (d *digest) info(name string) fileInfo {
 	return fileInfo{name, d.size, d.crc.Sum32(), d.sha.Sum(nil), d.chunks}
 }
 
-// matches reports whether the chunks added are the file that f describes.
+// matches reports whether the content hashed so far has the size and the checksums recorded in f.
 func (d *digest) matches(f *fileInfo) bool {
 	return d.size == f.Size && d.crc.Sum32() == f.CRC && bytes.Equal(d.chunks, f.Chunks) &&
 		bytes.Equal(d.sha.Sum(nil), f.SHA256)
@@ -70,7 +70,8 @@ func newChunkWriter(files vfs.FS, name string) (*chunkWriter, error) {
 	return &chunkWriter{file: file, sum: newDigest()}, nil
 }
 
-// add appends a chunk, or a piece of a chunk. Only the file's last chunk or piece may be smaller than the usual size.
+// add appends data to the file, and updates the checksums. Except at the end of the file, the length of the data must
+// be chunkBytes or pieceBytes.
 func (o *chunkWriter) add(chunk []byte) error {
 	return writeChunk(o.file, chunk, o.sum.size, o.sum)
 }
@@ -94,7 +95,8 @@ func writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
 	return nil
 }
 
-// writeBack starts to write a piece to the disk. A short piece is left to the final sync.
+// writeBack asks the OS to start flushing the given part of the file to the disk. It skips a part shorter than
+// pieceBytes, which the file's final sync will flush.
 func writeBack(file vfs.File, piece []byte, at int64) error {
 	if len(piece) < pieceBytes {
 		return nil
@@ -121,7 +123,7 @@ func newChunkReader(files vfs.FS, path string, start int64, e *fileInfo) (*chunk
 	return &chunkReader{file, path, e, start}, nil
 }
 
-// read returns chunk i. It uses the memory of into if that is large enough.
+// read reads and verifies chunk i. It reuses the given buffer if its capacity suffices.
 func (in *chunkReader) read(i int, into []byte) ([]byte, error) {
 	n := in.chunkSize(i)
 	if cap(into) < n {
@@ -180,8 +182,8 @@ func writeFile(files vfs.FS, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// failed adds the failed operation to err, and returns nil if err is nil. If the disk is full, the result also wraps
-// [raft.ErrDiskFull].
+// failed wraps err with the name of the operation, or returns nil if err is nil. If the disk is full, the result also
+// wraps [raft.ErrDiskFull].
 func failed(what string, err error) error {
 	switch {
 	case err == nil:

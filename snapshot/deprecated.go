@@ -21,11 +21,11 @@ func ValidName(name string) error { return validName(name) }
 //
 // Deprecated: Use [Installation].
 type Reception interface {
-	// Next is [Installation].NextRequest.
+	// Next returns the next chunk request to send, like [Installation].NextRequest.
 	Next() (request []byte, ok bool)
-	// Got is [Installation].HandleReply.
+	// Got processes the reply to a chunk request, like [Installation].HandleReply.
 	Got(request, reply []byte) error
-	// Lost is [Installation].Retry.
+	// Lost records that a chunk request got no reply and must be repeated, like [Installation].Retry.
 	Lost(request []byte)
 	// Err returns why the reception has failed, or nil.
 	Err() error

@@ -20,7 +20,8 @@ import (
 
 // Options identify the owner of a store's snapshots, and set how many are kept.
 type Options struct {
-	Cluster string       // may be empty
+	// Cluster is the id of the cluster that the snapshots belong to. It may be empty.
+	Cluster string
 	Group   raft.GroupID // snapshots of another cluster or group are rejected
 	Peer    raft.PeerID  // this member; recorded in the snapshots that it takes
 	Keep    int          // how many snapshots Collect keeps, default 2
@@ -44,8 +45,9 @@ type Files struct {
 	published  []*published // newest first
 	writing    bool         // a writer is open
 	installing bool         // an installation is open
-	staged     int          // counts the staged backups, to name their directories
-	copyAll    bool         // files are copied, never linked; see stopLinking
+	// staged counts the calls of Stage, to give each temporary copy of a backup a unique directory name.
+	staged  int
+	copyAll bool // files are copied, never linked; see stopLinking
 }
 
 // published is a complete snapshot on disk.
@@ -57,8 +59,8 @@ type published struct {
 	users    int           // the number of readers, exports and so on, which prevent removal
 	servedAt time.Duration // when a chunk was last requested, or negative if never
 
-	// path and starts are set only for a staged backup, which stores all its files in the single file at path. File i
-	// begins at offset starts[i].
+	// path and starts are set only for the temporary copy of a backup ([Staged]). Such a copy concatenates all snapshot
+	// files into the one file at path, where file i begins at offset starts[i].
 	path   string
 	starts []int64
 }
@@ -148,7 +150,8 @@ func (f *Files) scan() error {
 func newestFirst(a, b *published) int {
 	switch {
 	case a.last == b.last:
-		return strings.Compare(b.name, a.name) // a full snapshot sorts before a mark, which has no state
+		// Reverse name order puts a full snapshot ("snap-") before a metadata-only one ("mark-").
+		return strings.Compare(b.name, a.name)
 	case a.last.Index > b.last.Index || a.last.Index == b.last.Index && b.last.Less(a.last):
 		return -1
 	}
@@ -187,7 +190,6 @@ func (f *Files) load(last raft.LogID, name string) (*manifest, error) {
 	return m, nil
 }
 
-// readManifest reads the manifest in dir.
 func (f *Files) readManifest(dir string) (*manifest, error) {
 	name := path.Join(dir, manifestName)
 	file, err := f.files.OpenRead(name)
@@ -242,7 +244,7 @@ func (f *Files) noteDamage(snap *published, err error) error {
 	return err
 }
 
-// find returns the intact snapshot whose last entry is last, or nil. The caller holds f.mu.
+// find returns the intact snapshot that ends at the given entry, or nil. The caller holds f.mu.
 func (f *Files) find(last raft.LogID) *published {
 	for _, snap := range f.published {
 		if snap.last == last && !snap.damaged {
@@ -265,7 +267,7 @@ func (f *Files) acquireSuperseding(m *manifest) *published {
 	return snap
 }
 
-// acquire returns the snapshot whose last entry is last, and prevents its removal until release is called.
+// acquire returns the snapshot that ends at the given entry, and prevents its removal until Files.release is called.
 func (f *Files) acquire(last raft.LogID) (*published, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

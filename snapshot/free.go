@@ -18,8 +18,9 @@ const (
 	maxFreeing = 64
 )
 
-// CollectPaced is like [Files.Collect], but on Linux it frees the space of large snapshots in steps. After each step
-// it calls freed, which may block. If freed returns false, the rest is freed at once.
+// CollectPaced is like [Files.Collect], but on Linux it frees the space of large snapshots in steps. After each step it
+// invokes the callback, which may block to limit the rate. If the callback returns false, the remaining space is freed
+// at once.
 func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) error {
 	var large []vfs.Orphanable
 	err := f.collect(now, func(snap *published) { large = f.openLarge(large, snap) })
@@ -28,25 +29,30 @@ func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) erro
 		if paced && file.Orphaned() {
 			paced = vfs.Shorten(file, freeBytes, largeBytes, func() bool { return freed(freeBytes) })
 		}
-		_ = file.Close() // frees the remaining space; the content is no longer needed
+		// Closing the deleted file frees its remaining space. An error doesn't matter, because the content is no longer
+		// needed.
+		_ = file.Close()
 	}
 	return err
 }
 
-// openLarge opens the snapshot's stream if it is large, and appends it to list. The open handle keeps the file's
-// removal from freeing its space at once. Files added with AddFile are never truncated, because they may be hard
-// links to the application's files.
+// openLarge opens the snapshot's main state file if it is large, and appends the handle to list. While the file is
+// open, deleting it frees no space, so the caller can truncate it in small steps. Files added with AddFile must not be
+// truncated, because they may be hard links to the application's files.
 func (f *Files) openLarge(list []vfs.Orphanable, snap *published) []vfs.Orphanable {
 	if snap.manifest == nil || snap.manifest.files[0].Size <= largeBytes || len(list) >= maxFreeing {
 		return list
 	}
 	file, err := f.files.Open(path.Join(f.dir, snap.name, contentName(0)))
 	if err != nil {
-		return list // for instance a read-only file, which is then freed at once
+		// The file can't be opened for truncation, perhaps because it is read-only. Deleting it will free all its space
+		// at once.
+		return list
 	}
 	if o, ok := file.(vfs.Orphanable); ok {
 		return append(list, o)
 	}
-	_ = file.Close() // nothing was written
+	// An error from Close doesn't matter, because nothing was written.
+	_ = file.Close()
 	return list
 }

@@ -31,9 +31,10 @@ type installation struct {
 	incomplete int          // the number of files with missing chunks
 	bytes      atomic.Int64 // how much of the content is stored locally
 
-	inFlight   map[chunkID]bool // the chunks that have been requested, and not received yet
-	retries    []chunkID        // the chunks that must be requested again
-	file       int              // file and chunk are where the search for the next missing chunk resumes
+	inFlight map[chunkID]bool // the chunks that have been requested, and not received yet
+	retries  []chunkID        // the chunks that must be requested again
+	// The fields file and chunk form a cursor, at which the search for the next missing chunk resumes.
+	file       int
 	chunk      int
 	badReplies int
 
@@ -208,7 +209,8 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
 	named := in.meta.Configuration
-	named.Schemas = meta.Configuration.Schemas // a leader of an earlier release does not send the schemas
+	// Exclude the Schemas field from the comparison, because a leader that runs an earlier release does not send it.
+	named.Schemas = meta.Configuration.Schemas
 	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(named))
 	if meta.Last == in.meta.Last && meta.Bytes == in.meta.Bytes && meta.Files == in.meta.Files &&
 		same && meta.Configuration.Index == in.meta.Configuration.Index && !meta.Mark {
@@ -269,7 +271,8 @@ func (in *installation) Close() error {
 		return err
 	}
 	removed := in.store.removeTree(in.dir)
-	if errors.Is(removed, fs.ErrNotExist) { // publish renamed the directory, and then failed to sync
+	// A missing directory is not an error: Files.publish may have renamed it before failing to sync.
+	if errors.Is(removed, fs.ErrNotExist) {
 		return err
 	}
 	return errors.Join(err, failed("remove "+in.dir, removed))

@@ -39,10 +39,13 @@ type manifest struct {
 	last          raft.LogID
 	configuration raft.Configuration
 	time          time.Time
-	state         raft.Index // see [raft.SnapshotMeta].State
-	mark          bool       // see [raft.SnapshotMeta].Mark
-	restored      raft.Index // see [raft.SnapshotMeta].Restored
-	files         []fileInfo // files[0] is the stream that the state machine wrote
+	// state is the index of the last entry that was passed to the state machine. See [raft.SnapshotMeta].State.
+	state raft.Index
+	// mark is true if the snapshot contains only metadata. See [raft.SnapshotMeta].Mark.
+	mark bool
+	// restored is the log index at which a backup was last restored, or 0. See [raft.SnapshotMeta].Restored.
+	restored raft.Index
+	files    []fileInfo // files[0] is the stream that the state machine wrote
 
 	raw []byte // the encoded form
 	sum uint32 // the checksum of raw
@@ -50,7 +53,8 @@ type manifest struct {
 
 // fileInfo describes one file of a snapshot.
 type fileInfo struct {
-	Name   string `codec:"name"` // empty for the stream
+	// Name is empty for the main state file, which holds the bytes passed to Writer.Write.
+	Name   string `codec:"name"`
 	Size   int64  `codec:"size"`
 	CRC    uint32 `codec:"crc"`
 	SHA256 []byte `codec:"sha256"`
@@ -78,12 +82,14 @@ type wireManifest[F []fileInfo | codec.Raw] struct {
 	Index              uint64 `codec:"index"`
 	Configuration      []byte `codec:"configuration"`
 	ConfigurationIndex uint64 `codec:"configuration_index"`
-	Time               uint64 `codec:"time,omitempty"`  // see [raft.EncodeTime]
-	State              uint64 `codec:"state,omitempty"` // 0 if equal to Index
-	Mark               bool   `codec:"mark,omitempty"`
-	Restored           uint64 `codec:"restored,omitempty"`
-	ChunkBytes         uint32 `codec:"chunk_bytes"`
-	Files              F      `codec:"files"`
+	// Time is the timestamp of the last entry, in nanoseconds since 1970. See [raft.EncodeTime].
+	Time uint64 `codec:"time,omitempty"`
+	// State is the index of the last entry that was passed to the state machine. It is stored as 0 if it equals Index.
+	State      uint64 `codec:"state,omitempty"`
+	Mark       bool   `codec:"mark,omitempty"`
+	Restored   uint64 `codec:"restored,omitempty"`
+	ChunkBytes uint32 `codec:"chunk_bytes"`
+	Files      F      `codec:"files"`
 }
 
 func msgpack() *codec.MsgpackHandle {
@@ -105,7 +111,7 @@ func (m *manifest) meta() raft.SnapshotMeta {
 	return meta
 }
 
-// encode sets raw and sum.
+// encode serializes the manifest into m.raw, and stores its checksum in m.sum.
 func (m *manifest) encode() error {
 	w := wireManifest[[]fileInfo]{m.cluster, string(m.group), string(m.peer), uint64(m.last.Term),
 		uint64(m.last.Index), raft.EncodeConfiguration(m.configuration),
@@ -131,7 +137,7 @@ func (m *manifest) encode() error {
 	return nil
 }
 
-// manifestSize returns the size of the manifest whose first manifestHead bytes are head.
+// manifestSize returns the total size of an encoded manifest, given its fixed-size header.
 func manifestSize(head []byte) (int, error) {
 	if string(head[:8]) != manifestMagic {
 		return 0, fmt.Errorf("%w: not a snapshot manifest", raft.ErrCorrupt)
@@ -254,7 +260,8 @@ func (m *manifest) validate(sizeOfChunks uint32) error {
 			return fmt.Errorf("file %q has size %d", f.Name, f.Size)
 		}
 		total += f.Size
-		chunks := (f.Size + chunkBytes - 1) / chunkBytes // may not fit into an int yet
+		// Count in int64, because the size is not validated yet, and the count could overflow a 32-bit int.
+		chunks := (f.Size + chunkBytes - 1) / chunkBytes
 		if len(f.SHA256) != sha256.Size || int64(len(f.Chunks)) != 4*chunks {
 			return fmt.Errorf("file %q of %d bytes has %d bytes of checksums", f.Name, f.Size, len(f.Chunks))
 		}

@@ -33,18 +33,23 @@ func validName(name string) error {
 	return nil
 }
 
-// These are the names in the store's directory. Each prefix begins the name of a subdirectory with one snapshot.
+// These are the file names and directory name prefixes that the store uses. Each snapshot has its own subdirectory,
+// whose prefix shows the snapshot's status.
 const (
 	publishedPrefix = "snap-"
 	markPrefix      = "mark-" // a snapshot without the state, see [raft.SnapshotMeta]
-	newPrefix       = "new-"  // being written or staged; removed when the store is opened
-	oldPrefix       = "old-"  // being removed; the removal resumes when the store is opened
-	installPrefix   = "recv-" // being installed
-	asidePrefix     = "left-" // contains only files of other programs; see Files.removeTree
-	lockName        = "LOCK"
-	copyAllName     = "COPY" // if this file exists, files are copied, never linked; see Files.stopLinking
-	manifestName    = "manifest"
-	copyName        = "copy" // a temporary copy of a file being installed; see partialFile.rewrite
+	// newPrefix marks a snapshot that is still being written, or a temporary copy of a backup. Such directories are
+	// removed when the store is opened.
+	newPrefix     = "new-"
+	oldPrefix     = "old-"  // being removed; the removal resumes when the store is opened
+	installPrefix = "recv-" // being installed
+	// asidePrefix marks a directory that could not be deleted, because another program left files in it. See
+	// Files.removeTree.
+	asidePrefix  = "left-"
+	lockName     = "LOCK"
+	copyAllName  = "COPY" // if this file exists, files are copied, never linked; see Files.stopLinking
+	manifestName = "manifest"
+	copyName     = "copy" // a temporary copy of a file being installed; see partialFile.rewrite
 )
 
 // These patterns match the names that the store gives to its subdirectories and their files. Matching only a prefix
@@ -85,8 +90,8 @@ func parseName(prefix, name string) (last raft.LogID, ok bool) {
 	return last, strings.HasPrefix(rest, suffix(last))
 }
 
-// contentName returns the name on disk of file i of a snapshot; file 0 is the stream. Files are numbered, so that a
-// name sent by another member never becomes a local path.
+// contentName returns the name on disk of file i of a snapshot. File 0 is the main state file (the stream). Files are
+// numbered, so that a name sent by another member never becomes a local path.
 func contentName(i int) string {
 	if i == 0 {
 		return "state"

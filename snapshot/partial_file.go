@@ -16,7 +16,7 @@ type partialFile struct {
 	files   vfs.FS
 	path    string
 	have    []bool // have[i] is true if chunk i is on disk and intact
-	missing int    // the number of missing chunks
+	missing int
 	sum     *digest
 	file    vfs.File // nil while the file is closed
 }
@@ -93,15 +93,17 @@ func (p *partialFile) close() error {
 // source is an existing file that has some or all of the content to be installed. The zero value means that there is
 // no such file.
 type source struct {
-	path      string // may be the path of the partialFile itself
-	published bool   // the file belongs to a published snapshot
+	// path is the existing file. When a download is resumed, it may be the destination file itself.
+	path string
+	// published is true if the file belongs to a complete snapshot, rather than to an unfinished download.
+	published bool
 }
 
-// reuse links or copies the intact chunks of the file from into p. It calls count with the size of each chunk. If it
-// has to start over, it undoes those calls by passing negative sizes.
+// reuse fills p with the intact chunks of an existing local file, by linking or copying. It reports progress by passing
+// each chunk's size to the callback, and passes negative sizes if it has to start over.
 //
-// Chunks that don't come from a published snapshot are written again, because their sync may have failed. The page
-// cache would then show data that the disk does not have, and the next sync of the same pages would report success.
+// Chunks from an unfinished download are always written again, because their sync may have failed. The page cache would
+// then show data that the disk does not have, and another sync would still report success.
 func (p *partialFile) reuse(from source, count func(bytes int)) error {
 	if from.path == "" {
 		return p.createEmpty()
@@ -123,7 +125,8 @@ func (p *partialFile) reuse(from source, count func(bytes int)) error {
 		written, err = p.rewrite(in, size, count)
 	}
 	if err = errors.Join(err, in.file.Close()); err == nil && written != p.path {
-		err = p.files.Rename(written, p.path) // rename only after closing in, which may be the file that is replaced
+		// Rename only after the source file is closed, because the rename may replace that file.
+		err = p.files.Rename(written, p.path)
 	}
 	if err != nil {
 		return failed("reuse "+from.path, err)
@@ -145,16 +148,15 @@ func (p *partialFile) createEmpty() error {
 	return failed("create "+p.path, errors.Join(err, file.Close()))
 }
 
-// link replaces the file by a hard link to the published file from, and reports whether that succeeded.
+// link replaces p's file with a hard link to the given file of a complete snapshot, and reports whether that succeeded.
 func (p *partialFile) link(from string) bool {
 	err := p.files.Remove(p.path)
 	return (err == nil || errors.Is(err, fs.ErrNotExist)) && p.files.Link(from, p.path) == nil
 }
 
-// rewrite writes the intact chunks of the reader in again, and returns the path of the file that it wrote. If in reads
-// p's own file, and that file is below its full size, the chunks are rewritten in place, which takes no space. In all
-// other cases rewrite creates a new file. Even p's own file must not be modified at full size, because it may be a hard
-// link into a published snapshot.
+// rewrite copies the intact chunks of a source file, and returns the path of the file that it wrote. It normally
+// creates a new file. If the source is the file at p.path and is shorter than its final size, the chunks are rewritten
+// in place to save space. A full-size file is never modified, because it may be a hard link into a complete snapshot.
 func (p *partialFile) rewrite(
 	in *chunkReader, size int64, count func(bytes int),
 ) (written string, err error) {
@@ -162,7 +164,8 @@ func (p *partialFile) rewrite(
 	if in.path == p.path && size < p.Size {
 		written = p.path
 		if out, err = p.files.Open(p.path); err == nil {
-			err = out.Truncate(size) // set the size again, because like the chunks it may not be durable
+			// Set the file's size again, because a failed sync in an earlier attempt may have left the size unwritten.
+			err = out.Truncate(size)
 		}
 	} else {
 		written = path.Join(path.Dir(p.path), copyName)
@@ -180,7 +183,8 @@ func (p *partialFile) rewrite(
 	return written, errors.Join(err, out.Close())
 }
 
-// scan finds the intact chunks of in, and writes them to out unless out is nil.
+// scan reads an existing file, and marks each of its intact chunks as present in p. If an output file is given, scan
+// also copies those chunks to it.
 func (p *partialFile) scan(
 	in *chunkReader, size int64, out vfs.File, count func(bytes int),
 ) error {
@@ -215,7 +219,8 @@ func (p *partialFile) scan(
 	return nil
 }
 
-// reset marks all chunks as missing, and calls count with the negated size of each chunk that p had.
+// reset marks all chunks as missing. It undoes the reported progress by passing the negated size of each dropped chunk
+// to the callback.
 func (p *partialFile) reset(count func(bytes int)) {
 	for i, have := range p.have {
 		if have {

@@ -29,8 +29,8 @@ type Policy struct {
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a follower that is
 	// slightly behind needs no snapshot. The default is 10,000. A negative value keeps no such entries.
 	TrailingEntries int
-	// TrailingBytes roughly bounds the size of the trailing entries. The default is 64 MiB. A negative value removes
-	// the bound.
+	// TrailingBytes roughly bounds the size of the entries that stay in the log although a snapshot covers them (see
+	// TrailingEntries). The default is 64 MiB. A negative value removes the bound.
 	TrailingBytes int64
 	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that they can continue
 	// from the log afterwards. If the log exceeds the bound during an installation, the follower must install the next
@@ -46,8 +46,8 @@ type Policy struct {
 	BytesPerSecond int64
 }
 
-// maxThreshold caps the thresholds of a Policy. It is too large to be reached, but adding a quarter to it does not
-// overflow.
+// maxThreshold caps the thresholds of a Policy, so that they can't overflow when up to 25% of random jitter is added.
+// It is too large to be reached in practice.
 const maxThreshold = 1 << 62
 
 // WithDefaults returns p with the defaults in place of zeros. Bytes stays 0 for the default, which

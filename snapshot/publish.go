@@ -43,7 +43,7 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	return m.meta(), nil
 }
 
-// list adds snapshots to f.published.
+// list inserts snapshots into f.published, and keeps it sorted with the newest first.
 func (f *Files) list(snaps ...*published) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -23,8 +23,9 @@ func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, e
 	})
 }
 
-// ReconfigureExport returns the backup in r with its configuration replaced by the result of next. node.Import uses
-// it to make a backup the first snapshot of a new group. It reads r as [RenameExport] does.
+// ReconfigureExport returns the backup in r with its configuration replaced by the one that the callback returns.
+// node.Import uses it to make a backup the first snapshot of a new group. Like [RenameExport], it reads only the header
+// and the manifest before it returns, and passes any later corruption on to the result.
 func ReconfigureExport(
 	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
 ) (io.Reader, error) {
@@ -50,8 +51,8 @@ func editExport(r io.Reader, edit func(*manifest) (changed bool)) (io.Reader, er
 		endChecker{r, m}, bytes.NewReader(edited.exportEnd()), r), nil
 }
 
-// endChecker is a reader that yields no bytes. It consumes the trailer of an export, and fails if the trailer is
-// invalid.
+// endChecker consumes and validates the trailer of a backup, as one step of an io.MultiReader. Its Read returns no
+// data: only io.EOF, or an error if the trailer is invalid.
 type endChecker struct {
 	r io.Reader
 	m *manifest

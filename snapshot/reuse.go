@@ -48,8 +48,8 @@ func (in *installation) prepare(m *manifest) error {
 			return err
 		}
 		if !from.published && from.path != "" && from.path != p.path {
-			// The source belongs to an abandoned installation. Remove it now, because the next file may need the
-			// space.
+			// The file that was just copied belongs to an abandoned download. Remove it now, because the next file may
+			// need the space.
 			if err := s.files.Remove(from.path); err != nil {
 				return failed("remove "+from.path, err)
 			}
@@ -79,10 +79,12 @@ func (in *installation) resume() error {
 type donor struct {
 	dir      string
 	manifest *manifest
-	snap     *published // must be released; nil if dir belongs to an abandoned installation
+	// snap is nil if the directory is an unfinished download. Otherwise it must be passed to Files.release after use.
+	snap *published
 }
 
-// donors returns the published snapshots, followed by all abandoned installations except the one called name.
+// donors returns the local directories whose files this download may reuse: first the complete snapshots, then the
+// unfinished downloads. The directory with the given name is left out.
 func (in *installation) donors(name string) (donors []donor, err error) {
 	s := in.store
 	names, _, err := s.listOwn()
@@ -109,8 +111,8 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 type contentID struct {
 	size   int64
 	sha256 string
-	// stream keeps a snapshot's stream from matching a file with the same content. Streams are truncated on removal, so
-	// they must never be links to an application's file.
+	// stream is true for a snapshot's main state file, so that it never matches a file from AddFile with the same
+	// content. A main state file is truncated on removal, so it must never be a hard link to an application's file.
 	stream bool
 }
 
@@ -118,7 +120,8 @@ func (f *fileInfo) contentID() contentID {
 	return contentID{f.Size, string(f.SHA256), f.Name == ""}
 }
 
-// sourcesOf lists the files of the donors by content, in the order of the donors.
+// sourcesOf indexes the files of the given snapshot directories by size and hash. Files with equal content are listed
+// in the order of their directories.
 func sourcesOf(donors []donor) map[contentID][]source {
 	sources := map[contentID][]source{}
 	for _, d := range donors {
@@ -131,9 +134,9 @@ func sourcesOf(donors []donor) map[contentID][]source {
 	return sources
 }
 
-// findSource returns the best source for p's content. It prefers a published snapshot, whose file can be linked, then
-// p's own file from an earlier attempt, then an abandoned installation. partialFile.reuse verifies the content of any
-// source.
+// findSource returns a local file from which p can be filled without a download. The first choice is a file of a
+// complete snapshot, which can be hard-linked. The second is the file that an earlier attempt left at p's path, and the
+// third is a file of another unfinished download. partialFile.reuse verifies the content in each case.
 func (in *installation) findSource(sources map[contentID][]source, p *partialFile) source {
 	exists := func(name string) bool {
 		file, err := in.store.files.OpenRead(name)

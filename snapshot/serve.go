@@ -38,7 +38,8 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 		copy(b[replyHead:], part)
 		return encodeReply(reply{chunkID: id, total: int64(len(raw))}, b), nil
 	case id.kind == manifestChunk || id.sum != snap.manifest.sum:
-		// The request is for a different snapshot with the same last entry.
+		// The request is for a different snapshot that ends at the same entry, so reply that the requested snapshot is
+		// gone.
 		return encodeReply(gone, replyBuffer(into, 0)), nil
 	}
 	b, err := f.serveChunk(snap, id, into)
@@ -55,7 +56,7 @@ func (f *Files) noteServed(snap *published, now time.Duration) {
 	snap.servedAt = max(snap.servedAt, now)
 }
 
-// replyBuffer returns a buffer for a reply with n bytes of data. It reuses into if that is large enough.
+// replyBuffer returns a buffer for a reply with n bytes of data. It reuses the given slice if its capacity suffices.
 func replyBuffer(into []byte, n int) []byte {
 	if cap(into) < replyHead+n {
 		return make([]byte, replyHead+n)

@@ -13,12 +13,12 @@ const (
 	// sessionsName is the name of the file with the group's client sessions. It is not a valid name for AddFile, and
 	// the file is hidden from the state machine.
 	sessionsName = ":sessions"
-	// maxSessions bounds the size of the sessions file, which is read into memory. A group's sessions always take
-	// less.
+	// maxSessions limits the size in bytes of a snapshot's client sessions file, which is read into memory. A valid
+	// session table is always smaller.
 	maxSessions = 64 << 20
 )
 
-// AddSessions adds the sessions of the group.
+// AddSessions stores the group's encoded client sessions as a file of the snapshot.
 func (w *writer) AddSessions(b []byte) error {
 	if err := w.check(); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (w *writer) AddSessions(b []byte) error {
 	return nil
 }
 
-// Sessions returns what AddSessions has added.
+// Sessions returns the snapshot's encoded client sessions, or nil if it has none.
 func (r *reader) Sessions() ([]byte, error) {
 	for i := range r.snap.manifest.files {
 		if r.snap.manifest.files[i].Name != sessionsName {

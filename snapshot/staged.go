@@ -12,17 +12,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// staged is the [Staged] of a [Files]. It stores the exported snapshot in one file, and reads the state directly from
-// that file, so that a large backup is on disk only once.
+// staged implements [Staged], the temporary copy of a backup, for [Files]. It stores the backup in one file and reads
+// the state from there without unpacking it, so that a large backup is on disk only once.
 type staged struct {
-	reader // valid after Verify; its snapshot is not in Files.published
-	dir    string
-	file   vfs.File
-	size   int64
-	dirty  int64 // the number of trailing bytes whose writeback has not been started
+	// reader reads the backup as a snapshot once Verify has succeeded. That snapshot is not listed in Files.published.
+	reader
+	dir   string
+	file  vfs.File
+	size  int64
+	dirty int64 // the number of trailing bytes whose writeback has not been started
 }
 
-// Stage begins a staged backup.
+// Stage creates an empty temporary file into which a backup can be copied before it is restored.
 func (f *Files) Stage() (Staged, error) {
 	dir, err := f.makeEmpty(fmt.Sprintf("%sstaged-%d", newPrefix, f.nextStaged()))
 	if err != nil {
@@ -56,8 +57,8 @@ func (s *staged) Write(p []byte) (int, error) {
 
 func (s *staged) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
 
-// Receive appends the whole backup in r, and returns its size. It writes nothing unless the manifest belongs to this
-// group and the disk has enough space, and it never writes more than the manifest announces.
+// Receive copies the whole backup from r to the temporary file, and returns its size. It first checks that the backup
+// belongs to this group and fits on the disk. It never writes more than the size stated in the backup's manifest.
 func (s *staged) Receive(r io.Reader) (int64, error) {
 	m, err := readExportHead(r)
 	if err != nil {
@@ -66,8 +67,8 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	if err := s.store.checkOwner(m); err != nil {
 		return 0, err
 	}
-	// A restore needs space for two copies of the backup: the staged copy, and the copy that is assembled from log
-	// entries. The log itself is not counted, because it may be on another disk.
+	// A restore needs space for two copies of the backup: this one, and the one that the member reassembles when it
+	// applies the backup's log entries. The log itself is not counted, because it may be on another disk.
 	size := m.meta().Bytes
 	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
 		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+
@@ -84,7 +85,7 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	return s.size, nil
 }
 
-// Verify reads the whole stream.
+// Verify reads the whole backup, checks its owner and checksums, and opens it for reading.
 func (s *staged) Verify() error {
 	in := io.NewSectionReader(s, 0, s.size)
 	m, err := readExportHead(in)

@@ -131,11 +131,13 @@ type Installation interface {
 // Staged is a temporary copy of a backup in the format of Export, which is appended piece by piece. It is not
 // durable, and is removed when the store is next opened. Only one goroutine uses it at a time.
 type Staged interface {
-	io.Writer   // appends the next piece
+	// Write appends the next bytes of the backup.
+	io.Writer
 	io.ReaderAt // reads what was appended
 	// Verify checks the whole backup, after the last piece has been appended. The error wraps [raft.ErrCorrupt] if
 	// the backup is not exactly one complete, intact snapshot, and raft.ErrWrongCluster if it is from another cluster
 	// or group.
 	Verify() error
-	Reader // valid after Verify; Close removes the copy
+	// The methods of Reader read the backup as a snapshot, once Verify has succeeded. Close deletes the temporary copy.
+	Reader
 }

@@ -91,11 +91,12 @@ func decodeRequest(b []byte) (id chunkID, cluster string, group raft.GroupID, er
 	return id, string(rest[1 : 1+c]), raft.GroupID(rest[2+c:]), nil
 }
 
-// reply is the reply to the request for a chunk.
+// reply carries one chunk of a snapshot to the member that requested it.
 type reply struct {
 	chunkID
-	gone  bool  // the source does not have the snapshot
-	total int64 // size of the encoded manifest, or of the file
+	gone bool // the source does not have the snapshot
+	// total is the size of the whole file or encoded manifest that the chunk is a part of.
+	total int64
 	data  []byte
 }
 

@@ -19,9 +19,11 @@ type writer struct {
 	dir    string
 	m      *manifest
 	stream *chunkWriter
-	buf    []byte // the stream's current chunk
-	names  map[string]bool
-	wrote  func(bytes int) error // set by Pace, or nil
+	// buf collects the bytes passed to Write until they fill a chunk.
+	buf   []byte
+	names map[string]bool
+	// wrote, if not nil, is called after each write to the disk, and may block to limit the rate. See writer.Pace.
+	wrote  func(bytes int) error
 	err    error
 	closed bool
 }
@@ -77,7 +79,7 @@ func (w *writer) fail(err error) error {
 	return w.err
 }
 
-// check returns an error if nothing can be added.
+// check returns an error if the writer has failed or is closed.
 func (w *writer) check() error {
 	if w.err == nil && w.closed {
 		return fmt.Errorf("snapshot: %w: the writer is closed", raft.ErrStopped)
@@ -85,7 +87,7 @@ func (w *writer) check() error {
 	return w.err
 }
 
-// Write appends to the stream.
+// Write appends to the snapshot's main state file.
 func (w *writer) Write(p []byte) (n int, err error) {
 	if err := w.check(); err != nil {
 		return 0, err
@@ -162,7 +164,7 @@ func (w *writer) AddFile(name, from string) error {
 	return nil
 }
 
-// addCopy copies a file.
+// addCopy copies a file into the snapshot's directory, and returns its size and checksums.
 func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	in, err := w.store.sources.OpenRead(from)
 	if err != nil {
@@ -184,11 +186,12 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	return out.sum.info(name), nil
 }
 
-// addLinked syncs a hard-linked file, and computes its checksums. It paces the writeback, because the state machine
-// may have just written the file, so that none of it is on the disk yet.
+// addLinked syncs a hard-linked file, and computes its checksums. It flushes the file in small, rate-limited steps,
+// because the state machine may have just written it, so that all of it is still in the page cache.
 func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	file, notWritable := w.store.files.Open(to)
-	if notWritable != nil { // the file may be read-only
+	// The file may be read-only, so try again without write access.
+	if notWritable != nil {
 		if file, err = w.store.files.OpenRead(to); err != nil {
 			return fileInfo{}, err
 		}
