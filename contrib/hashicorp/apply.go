@@ -70,7 +70,8 @@ func (r *Raft) VerifyLeader() Future {
 		defer cancel()
 		_, err := r.Node().Read(ctx)
 		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
-			// Read also succeeds on a follower, so it proves leadership only if this member still leads the same term.
+			// This member has lost leadership during the call. The result of Node.Read does not reveal that, because a
+			// read also succeeds on a follower.
 			return ErrLeadershipLost
 		}
 		return r.theirError(err)
@@ -89,8 +90,9 @@ func (r *Raft) leading() (node.Status, error) {
 	return s, ErrNotLeader
 }
 
-// leadershipContext returns a context that is canceled a grace period after the leadership described by s ends. Without
-// this limit, calls of the node would wait indefinitely for the next leader.
+// leadershipContext returns a context for a call that needs leadership. When this member stops being the leader of
+// s.Term, the context is canceled after the given grace period. Otherwise the call would wait indefinitely for the next
+// leader.
 func (r *Raft) leadershipContext(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.life)
 	go func() {

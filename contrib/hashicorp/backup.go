@@ -17,17 +17,20 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// maxIndexGap limits how many barrier entries [Raft.Restore] appends to reach the index of a snapshot.
+// maxIndexGap limits how far a snapshot that is passed to [Raft.Restore] may be ahead of the log. Restore has to append
+// a no-op entry for every index in the gap.
 const maxIndexGap = 10_000_000
 
-// Restore replaces the state of the group with a snapshot. Only the leader accepts it. To give later entries higher
-// indexes than meta.Index, Restore fills the log with barrier entries up to that index. It fails if more than ten
-// million barriers are needed. The timeout bounds only the wait before the restore begins. Restore is aborted if the
-// member loses leadership; after [ErrLeadershipLost] the state may have been replaced.
+// Restore replaces the state of the group with a snapshot. Only the leader accepts the call. The timeout bounds only
+// the wait before the restore begins. Restore is aborted if the member loses leadership; after [ErrLeadershipLost] the
+// state may have been replaced.
 //
-// The state machine of this member first does a trial restore. The snapshot is then replicated through the log; see
-// node.Node.Restore. hashicorp/raft can't apply those entries, so a member can't switch back to it until they are
-// compacted. Each member compacts them immediately, by taking a snapshot of its own.
+// Later entries must get higher indexes than meta.Index, so Restore pads the log up to that index with no-op (barrier)
+// entries. It fails if more than ten million are needed.
+//
+// This member first checks that its own state machine can load the snapshot. It then replicates the snapshot as a
+// series of log entries; see node.Node.Restore. hashicorp/raft can't apply such entries, so a member can't switch back
+// to that library while they are in its log. Each member therefore takes a snapshot at once, and compacts them.
 func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Duration) error {
 	metrics.count("restore")
 	defer metrics.since(time.Now(), "restoreUserSnapshot")
@@ -66,7 +69,8 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	backup, w := io.Pipe()
 	exported := async(func() error { return w.CloseWithError(dir.Export(w, last)) })
 	err = r.Node().Restore(ctx, backup)
-	_, _ = backup.Close(), exported.Error() // pipes close without errors
+	// Close the pipe, and wait for the goroutine that writes to it. Neither call can fail.
+	_, _ = backup.Close(), exported.Error()
 	if err == nil {
 		r.awaitFollowers(ctx, r.Node().Status().Applied)
 	}
@@ -79,7 +83,8 @@ func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 	for limit := time.Now().Add(r.config.Load().HeartbeatTimeout); ctx.Err() == nil; pause(ctx) {
 		s, voters, all := r.Node().Status(), 1, true
 		for _, p := range s.Peers {
-			// Applied is 0 if the peer does not report it.
+			// A peer that does not report its applied index has Applied 0. For such a peer, it is enough that it has
+			// stored the entry.
 			switch has := p.Applied >= index || p.Applied == 0 && p.Match >= index; {
 			case !has:
 				all = false
@@ -93,7 +98,7 @@ func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 	}
 }
 
-// fillLog appends barriers until the log reaches an index.
+// fillLog appends no-op (barrier) entries until the log reaches the given index.
 func (r *Raft) fillLog(index uint64) (err error) {
 	for last := r.LastIndex(); last < index && err == nil; last = r.LastIndex() {
 		for range min(index-last, 10_000) - 1 {
@@ -187,33 +192,38 @@ func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
 	return dir.Export(w, meta.Last)
 }
 
-// rewind makes the member start from an older snapshot if it may have stopped in the middle of a [Raft.Restore].
+// rewind makes the member start from an older snapshot if the process may have stopped in the middle of a
+// [Raft.Restore].
 //
-// Restore replicates a backup as a series of log entries. Some SnapshotStores list the FSM's current state as their
-// newest snapshot, and its index may lie within that series. A member that started there would miss the first part of
-// the backup, and so the whole restore. It starts instead from the last snapshot before the series, which Stage has
-// recorded. The state machine skips the entries that it has already applied.
+// Restore replicates a backup as a series of log entries, and a member needs the whole series to load the backup. Some
+// SnapshotStores report the FSM's current state as their newest snapshot, so that snapshot may end in the middle of the
+// series. The member then starts from the last snapshot before the series, whose metadata was saved in the StableStore.
+// Entries that the FSM has already applied are not applied again.
 func (s *snapshotStore) rewind(logs *logStore) error {
 	raw, err := optional(s.stable.Get([]byte(keyRestore)))
 	var n snapshotNote
-	if err != nil || json.Unmarshal(raw, &n) != nil { // the key is missing if there was never a restore
+	// If no backup was ever restored, the key is missing and Unmarshal fails. There is then nothing to do.
+	if err != nil || json.Unmarshal(raw, &n) != nil {
 		return err
 	}
 	if first, _, err := logs.bounds(); err != nil || first > uint64(n.Index)+1 {
-		// The log has been compacted since the last Raft.Restore began, so that restore has ended.
+		// The log has been compacted past the point where the last Raft.Restore began. So that restore has ended, and
+		// the member can start from its newest snapshot.
 		return err
 	}
 	parts := false
 	for i := n.Index + 1; i <= s.newest.Last.Index; i++ {
 		e, err := logs.entry(i)
 		if errors.Is(err, ErrLogNotFound) {
-			// The log ends before the newest snapshot, so the snapshot was received from a leader. Start from it.
+			// The log does not reach the newest snapshot, so a leader must have sent that snapshot. The member can
+			// safely start from it, and needs no older one.
 			return nil
 		} else if err != nil {
 			return err
 		}
 		if i == s.newest.Last.Index && e.ID() != s.newest.Last {
-			// The log conflicts with the newest snapshot, so the snapshot was received from a leader. Start from it.
+			// The log has a different term at the newest snapshot's last index, so a leader must have sent that
+			// snapshot. The member can safely start from it, and needs no older one.
 			return nil
 		}
 		parts = parts || e.Kind == jraft.EntryRestore

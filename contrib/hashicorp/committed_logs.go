@@ -56,7 +56,8 @@ func restoreCommittedLogs(c *Config) reflect.Value {
 	return reflect.ValueOf(c).Elem().FieldByName("RestoreCommittedLogs")
 }
 
-// trackCommits arranges for the commit index to be stored with each append, if Config.RestoreCommittedLogs is set.
+// trackCommits makes every log append also store the commit index, so that committed entries can be replayed at the
+// next start. It does nothing unless Config.RestoreCommittedLogs is set.
 func (r *Raft) trackCommits() error {
 	if field := restoreCommittedLogs(r.config.Load()); !field.IsValid() || !field.Bool() {
 		return nil
@@ -71,8 +72,9 @@ func (r *Raft) trackCommits() error {
 		if n := r.Node(); n != nil {
 			s := n.Status()
 			commit = max(commit, min(uint64(s.Applied), r.LastIndex()))
-			// Use the member's commit index only if its log ends in the same term as the entries being stored.
-			// Otherwise a new leader may already have replaced these entries, and they must not be marked as committed.
+			// A new leader may already have replaced, in memory, the entries that are about to be stored. The commit
+			// index would then refer to the replacements. So use it only if the in-memory log still ends in the term of
+			// the entries being stored.
 			if uint64(s.LastTerm) == last.Term {
 				commit = max(commit, uint64(s.Commit))
 			}
@@ -82,8 +84,8 @@ func (r *Raft) trackCommits() error {
 	return nil
 }
 
-// replayCommitted applies the entries up to the stored commit index, before the member starts. It stops early at an
-// entry that [Raft.Restore] has appended. The member applies the remaining entries once it runs.
+// replayCommitted applies the log to the FSM up to the stored commit index, before the member starts. It stops early at
+// an entry that carries part of a backup (see [Raft.Restore]), and leaves the rest to the running member.
 func (r *Raft) replayCommitted() error {
 	commit, err := r.logs.logs.(CommitTrackingLogStore).GetCommitIndex()
 	if err != nil {

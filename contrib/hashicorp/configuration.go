@@ -17,16 +17,18 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// These are the fixed IDs that identify a group (its life) and a member's log (its incarnation) when the data is shared
-// with hashicorp/raft, which has no such IDs. They are copies of message.PortableLife and message.ForeignIncarnation.
-// This package can't import internal packages, because it is also built under the import path of hashicorp/raft.
+// jraft normally gives each group a random "life" ID, and each member's data directory a random "incarnation" ID.
+// hashicorp/raft has neither, so these fixed values are used instead.
+//
+// They must equal message.PortableLife and message.ForeignIncarnation. That internal package can't be imported here,
+// because this package is also built under the import path of hashicorp/raft.
 const (
 	portableLife       = 1
 	foreignIncarnation = 1
 )
 
-// opaquePort is appended to an address that is not host:port, such as those of [InmemTransport], to give it that
-// form.
+// opaquePort is a dummy port. jraft expects addresses of the form host:port, so it is appended to all other addresses,
+// such as those of [InmemTransport].
 const opaquePort = ":opaque"
 
 func peerAddr(a ServerAddress) string {
@@ -49,10 +51,11 @@ func serverAddress(addr string) ServerAddress {
 	return ServerAddress(addr)
 }
 
-// ourConfiguration converts a configuration of hashicorp/raft to jraft's. Every member must get the same result,
-// however much of the log it has. So the IDs that jraft normally generates for the group (Life) and for each voter's
-// log (Incarnations) are constants here. Origin is left unset, because a member that switches libraries continues an
-// existing group, and never bootstraps one.
+// ourConfiguration converts a configuration of hashicorp/raft to jraft's.
+//
+// Every member must get the same result. So it uses constants for the IDs that jraft normally picks at random: Life for
+// the group, and Incarnations for the voters' data directories. Origin, the checksum of the peers that a group was
+// bootstrapped with, stays unset, because jraft only continues an existing group here.
 func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error) {
 	ours := jraft.Configuration{Index: jraft.Index(index), Life: portableLife}
 	for _, s := range c.Servers {

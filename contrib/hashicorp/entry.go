@@ -12,22 +12,23 @@ import (
 )
 
 const (
-	// commandMark begins a jraft command that encodes a Log with more than just Data. It is followed by the log type,
-	// the length of the extensions in 4 bytes, the extensions, and the data. This form is sent to peers, but never
-	// stored.
+	// commandMark is a magic prefix. A jraft command is just bytes, whereas a hashicorp/raft Log also has a Type and
+	// Extensions. A command that needs these fields is encoded as commandMark, the type, the length of the extensions
+	// (4 bytes), the extensions, and the data. This encoding is sent to peers, but never stored.
 	commandMark = "\x00jraft/log\xf1\x9c\x07\xd4\x5e\x01"
 	commandHead = len(commandMark) + 1 + 4
 
-	// configurationMark begins the Extensions of a stored entry that carries a jraft configuration.
+	// configurationMark is a magic prefix in Log.Extensions. It marks a stored entry that carries a configuration in
+	// jraft's encoding.
 	configurationMark = "jraft/configuration\x00"
 
-	// logRestore is the type of the entries that carry a backup. Skipping them would make members diverge, so it is a
-	// type that hashicorp/raft refuses to apply.
+	// logRestore is the type of the log entries that replicate a backup for [Raft.Restore]. hashicorp/raft refuses to
+	// apply this type. That is intended, because a member that silently skipped the backup would diverge.
 	logRestore LogType = 128
 )
 
-// packCommand encodes l as a jraft command. A plain command is just its data, so that callers of [Raft.Node] need no
-// encoding.
+// packCommand encodes l as a jraft command. An ordinary command without extensions is encoded as just l.Data, so a
+// program can pass the same bytes to [Raft.Apply] and to the underlying jraft node.
 func packCommand(l *Log) []byte {
 	if l.Type == LogCommand && len(l.Extensions) == 0 &&
 		!bytes.HasPrefix(l.Data, []byte(commandMark)) {

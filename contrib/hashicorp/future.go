@@ -9,7 +9,8 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// future is the result of any call. Its fields are set before done is closed.
+// future is the result of an asynchronous call such as Apply or AddVoter. Its fields are set before the done channel is
+// closed.
 type future struct {
 	done     chan struct{}
 	err      error
@@ -56,13 +57,13 @@ func (f *snapshotFuture) Open() (*SnapshotMeta, io.ReadCloser, error) {
 	return f.store.Open(f.id)
 }
 
-// futureFunc does its work when it is awaited.
+// futureFunc is a lazy Future: the function runs only when Error is called.
 type futureFunc func() error
 
 func (f futureFunc) Error() error { return f() }
 
-// theirError converts an error of the member to the matching error value of hashicorp/raft, if there is one. Programs
-// retry after [ErrNotLeader], so it is returned only for calls that had no effect.
+// theirError converts a jraft error to the matching error value of hashicorp/raft, if there is one. It returns
+// [ErrNotLeader] only if the failed call had no effect, because programs retry after that error.
 func (r *Raft) theirError(err error) error {
 	if err == nil {
 		return nil

@@ -15,33 +15,37 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// logStore implements [logmanager.Store] on the program's LogStore and StableStore. After every single call to those
-// stores, either library can start from them.
+// logStore implements [logmanager.Store] on the program's LogStore and StableStore. It orders its writes so that, after
+// a crash at any point, both jraft and hashicorp/raft can start from the stores.
 type logStore struct {
-	logs      LogStore
-	stable    StableStore
-	snapshot  func() jraft.SnapshotMeta // returns the newest snapshot
-	appending func(last *Log) error     // if not nil, is called before each StoreLogs
+	logs     LogStore
+	stable   StableStore
+	snapshot func() jraft.SnapshotMeta // returns the newest snapshot
+	// appending is an optional hook that is called before each StoreLogs, with the last entry of the batch.
+	appending func(last *Log) error
 	appended  func(logs []*Log, begun time.Time)
 	log       *slog.Logger
 
 	maxCommandBytes int
-	// use tracks whether the store has been written to since it was loaded, or rejects writes; see seal. Its value is
-	// one of the constants unwritten, written and sealed.
+	// use is the write state of the store: "unwritten" after loading, "written" after the first write, or "sealed"
+	// while writes are rejected so that BootstrapCluster can restart the node.
 	use atomic.Int32
 
-	stored      storedEntries
-	deleting    sync.RWMutex  // keeps a Read from mixing entries from before and after a truncation
-	base        atomic.Uint64 // the index before the log's first entry
-	lastRestore atomic.Uint64 // the index of the newest entry of type logRestore
+	stored   storedEntries
+	deleting sync.RWMutex  // keeps a Read from mixing entries from before and after a truncation
+	base     atomic.Uint64 // the index before the log's first entry
+	// lastRestore is the index of the newest entry that carries part of a backup for [Raft.Restore].
+	lastRestore atomic.Uint64
 
-	// Only Load and Write use the following fields.
+	// The following fields need no lock, because they are used only to load and to write the log.
 	preloaded *logmanager.Stored
 	hard      jraft.HardState
 	// configurations lists every configuration that a truncation could bring back into effect, oldest first. It is
 	// never empty.
 	configurations []jraft.Configuration
-	obsolete       bool // the LogStore has only stale entries, which the next write deletes
+	// obsolete is true if no usable entries were found at startup. The next write then deletes any stale entries that
+	// are left in the LogStore.
+	obsolete bool
 	// restoring is true while the log contains entries from Raft.Restore. A warning is logged whenever it changes.
 	restoring bool
 	failure   error
@@ -57,8 +61,8 @@ var errSealed = errors.New("this member restarts to bootstrap its group")
 
 // seal makes the store reject writes until the next Load. It returns false if a write has already happened.
 //
-// BootstrapCluster calls seal before it replaces the running node. The replacement has no side effects, because a node
-// that has not even stored a term has applied nothing.
+// BootstrapCluster calls seal before it stops the running node and starts a new one. If seal succeeds, the old node has
+// not even stored a term. So it has applied nothing, and can safely be discarded.
 func (s *logStore) seal() bool { return s.use.CompareAndSwap(unwritten, sealed) }
 
 // Load returns the stored state of the log. If preload has already read the log, Load returns that cached result, once.
@@ -70,7 +74,8 @@ func (s *logStore) Load(jraft.GroupID) (logmanager.Stored, error) {
 	return s.load()
 }
 
-// preload reads the log for the next Load, and returns the newest configuration.
+// preload reads the log before the node starts, and returns the newest configuration. It caches the result, so that the
+// next Load need not read the log again.
 func (s *logStore) preload() (jraft.Configuration, error) {
 	stored, err := s.load()
 	if err != nil {
@@ -90,7 +95,9 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	if stored, err = s.scan(snapshot.Last); err != nil {
 		return stored, err
 	}
-	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // the stores were initialized with a snapshot, but no term
+	// The stores may have been initialized with a snapshot, but without a term. Raise the term to that of the last
+	// entry.
+	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term {
 		stored.HardState.Term, stored.HardState.Vote = stored.Last.Term, ""
 	}
 	s.base.Store(uint64(stored.Base.Index))
@@ -107,8 +114,9 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	return stored, nil
 }
 
-// scan finds the entries that belong to the log, from the last entry backward. When hashicorp/raft installs a
-// snapshot, it may leave stale entries behind, either before a gap or from a deposed leader.
+// scan reads the LogStore backward from its last entry, and returns the range of entries that is consistent with the
+// snapshot. It leaves out the stale entries that hashicorp/raft may leave behind when it installs a snapshot: entries
+// before a gap in the log, and entries from a deposed leader.
 func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 	empty := logmanager.Stored{Base: snapshot, Last: snapshot}
 	last, err := s.logs.LastIndex()
@@ -163,7 +171,8 @@ func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	}
 }
 
-// prepend adds e to found.Runs, which are ordered newest first during the scan.
+// prepend records the index and term of e during the backward scan of the log. found.Runs has one element for each
+// range of entries with the same term, newest first.
 func (s *logStore) prepend(found *logmanager.Stored, e *jraft.Entry) {
 	if e.Kind == jraft.EntryRestore {
 		s.lastRestore.CompareAndSwap(0, uint64(e.Index))
@@ -225,7 +234,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 		return errSealed
 	}
 	for len(batch) > 0 && s.failure == nil {
-		n := 1 // merge the following append-only writes, so that they share one sync
+		// Count how many writes can share one sync: the first, and the writes after it that only append.
+		n := 1
 		for n < len(batch) && batch[n].HardState == nil && batch[n].Reset.Index == 0 &&
 			batch[n].Truncate == 0 {
 			n++
@@ -269,8 +279,9 @@ func (s *logStore) prepare(w *logmanager.Write) error {
 	if w.Reset.Index > 0 || s.obsolete {
 		snapshot := s.snapshot()
 		if snapshot.Last != w.Reset && w.Reset.Index > 0 {
-			// The log is being reset to a snapshot other than the newest, so its configuration is unknown. Use an empty
-			// one. The next configuration entry then counts as a change, and is stored as a LogConfiguration.
+			// Only the newest snapshot's configuration is known, but the log is being reset to a different snapshot.
+			// Assume an empty configuration, so that the next configuration entry is always stored as a membership
+			// change.
 			snapshot.Configuration = jraft.Configuration{}
 		}
 		s.obsolete, s.configurations = false, []jraft.Configuration{snapshot.Configuration}
@@ -288,7 +299,7 @@ func (s *logStore) prepare(w *logmanager.Write) error {
 	return s.delete(w.Truncate, end)
 }
 
-// append stores the entries of the writes, and then compacts.
+// append stores the entries of all given writes in one batch, and then performs any log compaction that they request.
 func (s *logStore) append(writes []logmanager.Write) error {
 	var logs []*Log
 	var compact jraft.Index
@@ -345,7 +356,8 @@ func explainSealed(err error) error {
 		"remove this member, empty its stores, and add it again", err)
 }
 
-// theirLog converts the next entry to be appended to its stored form.
+// theirLog converts a jraft entry to a hashicorp/raft Log for storing. It must be called in log order, because it
+// tracks the current configuration.
 func (s *logStore) theirLog(e *jraft.Entry) (l *Log, err error) {
 	switch e.Kind {
 	case jraft.EntryCommand:
@@ -371,7 +383,7 @@ func (s *logStore) theirLog(e *jraft.Entry) (l *Log, err error) {
 	return l, err
 }
 
-// delete removes those of the entries from lo to hi that exist.
+// delete removes the entries from index lo to hi, inclusive. The range may extend beyond the stored log.
 func (s *logStore) delete(lo, hi jraft.Index) error {
 	s.deleting.Lock()
 	defer s.deleting.Unlock()

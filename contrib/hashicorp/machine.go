@@ -32,10 +32,11 @@ type machine struct {
 	outside   func() bool   // reports whether this server is missing from the newest configuration
 	halt      chan struct{} // closed when the node begins to shut down
 
-	changed atomic.Bool // the state has changed since the start
+	// changed is true once anything has been applied to the FSM, or restored into it, since startup.
+	changed atomic.Bool
 	parked  atomic.Bool // applying is paused until this removed server is added again
-	// ahead is the last index that the FSM has reached by restoring a snapshot, or by replaying the log at startup. If
-	// the member later delivers entries up to this index, they are skipped.
+	// ahead is the last index that the FSM has reached by restoring a snapshot, or by replaying the log at startup. It
+	// may exceed the node's applied index. Entries up to this index are skipped, so that none is applied twice.
 	ahead   atomic.Uint64
 	current atomic.Uint64 // the last index that the FSM has been given, or is about to be given
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
@@ -59,11 +60,11 @@ func abandon() { panic(ErrRaftShutdown) }
 // removedPause is how often a removed server checks whether it has been added again.
 const removedPause = 50 * time.Millisecond
 
-// awaitApplicable blocks until the committed entry id may be applied: it is in the LogStore, and this server is not
-// removed.
+// awaitApplicable blocks until the given committed entry may be applied. The entry must be in the LogStore, and this
+// server must not have been removed from the group.
 func (m *machine) awaitApplicable(id jraft.LogID) {
-	// A removed server waits until it is added again. It still applies the entries of the last term in which it was the
-	// leader, because callers are waiting for their results.
+	// A server that was removed from the group pauses applying until it is added again. As an exception, a former
+	// leader still applies the entries of its own last term, because callers are waiting for their results.
 	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
 		m.parked.Store(true)
 		select {
@@ -108,7 +109,8 @@ func (m *machine) admit(e *jraft.Entry) *Log {
 	return nil
 }
 
-// OnConfiguration passes c to the FSM if c is stored as a [LogConfiguration], and the FSM accepts configurations.
+// OnConfiguration passes a committed configuration to the FSM, if the FSM is a ConfigurationStore or a BatchingFSM. It
+// skips a configuration that changes no server, or that comes from a snapshot.
 func (m *machine) OnConfiguration(c jraft.Configuration) {
 	changed := !m.restored && !sameServers(m.members, c)
 	_, was := m.members.Peer(m.snapshots.owner.Peer)
@@ -135,7 +137,8 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 	}
 }
 
-// awaitConfiguration returns the entry of a committed configuration once it is in the LogStore.
+// awaitConfiguration waits until the committed configuration c has been written to the LogStore, and returns it as a
+// hashicorp/raft Log.
 func (m *machine) awaitConfiguration(c jraft.Configuration) *Log {
 	var e jraft.Entry
 	if !m.logs.stored.await(m.halt, func() bool {
@@ -172,8 +175,8 @@ type saver struct {
 	begun time.Time
 }
 
-// Save passes the unwrapped sink of the program's store to Persist, because Persist may depend on the sink's concrete
-// type. Save closes the sink before the FSMSnapshot is released.
+// Save writes the snapshot by calling the program's FSMSnapshot.Persist. It passes the SnapshotStore's own sink and not
+// a wrapper, because Persist may type-assert the sink. The sink is closed before the FSMSnapshot is released.
 func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
 	defer metrics.since(s.begun, "snapshot", "takeSnapshot")
 	w, begun := to.(*snapshotWriter), time.Now()

@@ -13,9 +13,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// FSM.Restore may depend on the concrete type of the reader that the program's SnapshotStore returns from Open. So
-// every snapshot is written to that store first, and restored from there. The only exception is the test of a backup,
-// which the FSM reads directly; see the type trial.
+// A program's FSM.Restore may type-assert its reader to the type that its own SnapshotStore returns. So every snapshot
+// is written to that store first, and restored from there. There is one exception: when a backup is loaded only to
+// validate it before replication, the FSM reads it directly.
 
 // storedSnapshot names a snapshot in the program's store.
 type storedSnapshot struct {
@@ -91,7 +91,7 @@ func (m *machine) lockRestored() {
 func (m *machine) tryLockRestored() (sound bool) {
 	m.mu.Lock()
 	defer func() {
-		// Keep the lock only on success. The unlock is deferred, so that it also happens if FSM.Restore panics.
+		// Return with m.mu locked only if the FSM's state is valid. Unlock if FSM.Restore has failed or panicked.
 		if !sound {
 			m.mu.Unlock()
 		}
@@ -99,9 +99,11 @@ func (m *machine) tryLockRestored() (sound bool) {
 	return m.failed == nil || m.restoreStored(*m.failed) == nil
 }
 
-// Restore implements fsm.StateMachine. It has work to do in only two cases: to load a backup, and to return to the
-// previous state after a backup was loaded as a test. It skips ordinary snapshots, because the FSM has already restored
-// them at startup or on arrival.
+// Restore implements fsm.StateMachine. It ignores ordinary snapshots, because this package has already passed them to
+// the FSM, at startup or when they arrived from the leader.
+//
+// It does act during [Raft.Restore]: it loads the backup into the FSM. If the backup was loaded only to validate it, a
+// second call brings back the previous state.
 func (m *machine) Restore(r fsm.SnapshotReader) error {
 	m.restored = true
 	last := r.Meta().Last
@@ -112,8 +114,8 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	if err := m.replaceState(r); err != nil {
 		return err
 	}
-	// If the FSM has failed to restore the backup, retry until it succeeds. The group has already accepted the backup,
-	// so this member can't reject it.
+	// If FSM.Restore has just failed on a backup, lockRestored retries it until it succeeds. Giving up is not an
+	// option, because the group has already committed to that backup.
 	m.lockRestored()
 	defer m.mu.Unlock()
 	return nil
@@ -132,8 +134,8 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	case isOwn:
 		return m.endTrial(own)
 	case meta.Last.Index < m.snapshots.lastTaken():
-		// The backup is only being tested, before it is replicated. Such a test can be recognized because the member
-		// first saves its own state, in a snapshot whose index is one higher than the backup's.
+		// The node is only validating the backup before it replicates it. The indexes reveal this case: before a
+		// validation, the node saves its own state in a snapshot whose index is one higher than the backup's.
 		return m.beginTrial(meta, r)
 	}
 	w, err := m.snapshots.fill(meta, r)
@@ -143,7 +145,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	if err != nil {
 		return fmt.Errorf("write the backup to the SnapshotStore: %w", err)
 	}
-	// A failure is recorded in m.failed, and retried by lockRestored.
+	// The error can be ignored here: restoreStored remembers a failed restore, and lockRestored retries it.
 	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index})
 	return nil
 }
@@ -157,8 +159,9 @@ type trial struct {
 	read   bool // the FSM has begun to read the backup
 }
 
-// Read reads the backup that is being tested. The first call sets a flag in the StableStore, because the FSM is about
-// to overwrite its real state. After a crash, the flag forces the FSM to be restored from a snapshot.
+// Read passes the FSM a backup that is being loaded only for validation. That temporarily overwrites the FSM's real
+// state, so the first call sets a flag in the StableStore. If the process crashes, the flag makes the next start
+// restore the real state from a snapshot.
 func (t *trial) Read(p []byte) (int, error) {
 	if !t.read {
 		if err := t.stable.SetUint64([]byte(keyTrial), 1); err != nil {
@@ -169,9 +172,11 @@ func (t *trial) Read(p []byte) (int, error) {
 	return t.backup.Read(p)
 }
 
-// beginTrial tests a backup before it is replicated, and returns an error if it is unusable. Normally it lets the FSM
-// restore the backup. In two cases it only checks that the SnapshotStore accepts the backup: if the FSM rejects readers
-// that don't come from its own store, and if the store keeps no copy of the current state to return to.
+// beginTrial validates a backup before it is replicated, by letting the FSM restore it. It returns an error if the
+// backup is unusable.
+//
+// That is not always possible. The FSM may accept only readers from its own SnapshotStore, or the store may keep no
+// snapshot from which to undo the restore. beginTrial then only checks that the backup can be written to the store.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 	m.trial = trial{backup: backup, stable: m.snapshots.stable}
 	live := m.snapshots.live.Load()
@@ -182,8 +187,9 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 		}
 	}
 	w, err := m.snapshots.fill(meta, backup)
-	// This kind of SnapshotStore makes a snapshot permanent only in FSM.Restore. So the sink can be closed without
-	// making the tested backup this member's state.
+	// The backup is only being validated, and must not become this member's snapshot, so normally the write is aborted.
+	// A "live" store, which only mirrors the FSM's state, keeps nothing without a call of FSM.Restore. There the write
+	// can safely be completed.
 	if err == nil && live {
 		return w.close()
 	} else if err == nil {
@@ -203,9 +209,10 @@ func (m *machine) endTrial(own snapshotReader) error {
 	return m.snapshots.stable.SetUint64([]byte(keyTrial), 0)
 }
 
-// start restores the FSM from the newest snapshot, unless the FSM persists its own state (keepsState). It reports
-// whether the previous process ended while the FSM had a backup loaded as a test. In that case the snapshot is always
-// restored.
+// start restores the FSM from the newest snapshot, unless the FSM persists its own state (keepsState).
+//
+// The result interrupted is true if the previous process died while the FSM had temporarily loaded a backup to validate
+// it. The persisted state is then wrong, so the snapshot is restored even with keepsState.
 func (m *machine) start(keepsState bool) (interrupted bool, err error) {
 	last, indexErr := m.logs.logs.LastIndex()
 	trying, trialErr := optional(m.snapshots.stable.GetUint64([]byte(keyTrial)))

@@ -17,12 +17,12 @@ func (r *Raft) GetConfiguration() ConfigurationFuture {
 	return configurationFuture{r.Node().Status().Configuration}
 }
 
-// AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server gets its
-// vote only after it has caught up, and the call waits for that. A server that makes no progress
-// for a second, and for three heartbeats, is added as [Staging] instead, and gets its vote later.
+// AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server becomes a voter only after it
+// has caught up, and the call waits for that. If the server makes no progress for a second or three heartbeat
+// intervals, whichever is longer, it is added as [Staging] instead, and promoted later.
 //
-// Like all changes it needs the leader, and fails if prevIndex is not 0 and the servers have
-// changed since that index. It blocks for up to timeout while another change is in progress.
+// Like all membership changes, AddVoter must be called on the leader. It fails if prevIndex is not 0 and the servers
+// have changed since that index. It blocks for up to timeout while another change is in progress.
 func (r *Raft) AddVoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -65,18 +65,18 @@ func (r *Raft) DemoteVoter(id ServerID, prevIndex uint64, timeout time.Duration)
 		case isStaging(&c.members, id):
 			return c.make(node.SetPriority(id, 0))
 		}
-		// The server has no vote to lose, but prevIndex must still be checked. So request a no-op: promote an existing
-		// voter.
+		// The server is not a voter, so there is nothing to demote. The call must still fail if prevIndex is outdated,
+		// so submit a change that has no effect: promote a server that is already a voter.
 		return c.make(node.Promote(c.members.Voters[0].ID))
 	})
 }
 
-// AddPeer fails with [ErrUnsupportedProtocol], as it does in protocol version 3.
+// AddPeer always fails with [ErrUnsupportedProtocol], like hashicorp/raft with its protocol version 3.
 //
 // Deprecated: Use [Raft.AddVoter].
 func (r *Raft) AddPeer(ServerAddress) Future { return finished(ErrUnsupportedProtocol) }
 
-// RemovePeer fails with [ErrUnsupportedProtocol], as it does in protocol version 3.
+// RemovePeer always fails with [ErrUnsupportedProtocol], like hashicorp/raft with its protocol version 3.
 //
 // Deprecated: Use [Raft.RemoveServer].
 func (r *Raft) RemovePeer(ServerAddress) Future { return finished(ErrUnsupportedProtocol) }

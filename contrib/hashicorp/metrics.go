@@ -41,7 +41,8 @@ func (e *emitter) since(start time.Time, name ...string) { e.measureSince(metric
 
 func milliseconds(d time.Duration) float32 { return float32(d.Milliseconds()) }
 
-// roleMetrics counts the changes of role that the events of a node show.
+// roleMetrics emits the metrics for transitions between follower, candidate and leader. It detects a transition by
+// comparing each status of the node with the previous one.
 type roleMetrics struct {
 	state  RaftState
 	term   jraft.Term
@@ -52,7 +53,8 @@ func (m *roleMetrics) note(state RaftState, s *node.Status) {
 	was := *m
 	*m = roleMetrics{state, s.Term, s.Leader.ID != ""}
 	if state == Leader && was.state != Candidate && was.term != s.Term {
-		metrics.count("state", "candidate") // the election ended before an event showed the candidate state
+		// The member won its election so fast that it was never observed as a candidate. Count that transition anyway.
+		metrics.count("state", "candidate")
 	}
 	switch {
 	case state == was.state && (state != Leader || was.term == s.Term):
@@ -84,8 +86,8 @@ func (r *Raft) runMetrics() {
 			return
 		}
 		s := r.Node().Status()
-		// Increment the counter once per timeout while this member is a candidate, because hashicorp/raft counts every
-		// election attempt.
+		// hashicorp/raft increments the metric raft.state.candidate for every election attempt. Imitate that by
+		// incrementing it once per timeout while this member remains a candidate.
 		if r.stateOf(&s) == Candidate {
 			metrics.count("state", "candidate")
 		}

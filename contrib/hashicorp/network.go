@@ -20,12 +20,12 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// NetworkTransport connects members by gRPC on a [StreamLayer]. It serves one [Raft], even if it is embedded in
-// another type, or wrapped as a [Transport].
+// NetworkTransport connects members by gRPC on a [StreamLayer]. It serves a single [Raft]. A program may embed it in
+// another type, or wrap it in its own [Transport].
 //
-// It does not speak the protocol of hashicorp/raft: the methods that would send that protocol's calls return
-// [errors.ErrUnsupported]. [Raft] calls none of these methods, except that it sends its own messages through
-// AppendEntries if the transport is wrapped.
+// It does not speak the wire protocol of hashicorp/raft, so RPC methods such as RequestVote return
+// [errors.ErrUnsupported]. [Raft] does not call them, with one exception: if the transport is wrapped, Raft packs its
+// own messages into AppendEntries calls, so that they pass through the wrapper.
 type NetworkTransport struct {
 	unsupportedCalls
 	// TimeoutScale has no effect, because snapshots are sent in chunks that each have their own timeout.
@@ -77,15 +77,17 @@ func (t *NetworkTransport) LocalAddr() ServerAddress {
 	return ServerAddress(t.config.Stream.Addr().String())
 }
 
-// Consumer lets types that embed the transport observe what a follower receives. It yields an [AppendEntriesRequest]
-// with Term, Entries and LeaderCommitIndex when entries have been stored, and a request without entries every
-// Config.CommitTimeout. Dropping or changing these requests has no effect.
+// Consumer returns a channel of synthetic RPCs, with which a type that embeds the transport can observe a follower's
+// progress. Whenever the follower has stored entries, the channel yields an [AppendEntriesRequest] with Term, Entries
+// and LeaderCommitIndex. It also yields a request without entries every Config.CommitTimeout. Dropping or changing
+// these requests has no effect.
 func (t *NetworkTransport) Consumer() <-chan RPC { return t.received }
 
 // CloseStreams closes all connections, for instance to use new certificates. Members reconnect.
 func (t *NetworkTransport) CloseStreams() {
 	for c := range t.conns.Range {
-		_ = c.(*trackedConn).Close() // the connection may already be broken
+		// Ignore the error, because the connection may already be broken.
+		_ = c.(*trackedConn).Close()
 	}
 }
 
@@ -99,8 +101,8 @@ func (t *NetworkTransport) IsShutdown() bool {
 	}
 }
 
-// Close closes the stream layer and all connections. It always returns nil: programs often close
-// their listener first.
+// Close closes the stream layer and all connections. It ignores errors and always returns nil, because programs often
+// have closed the listener themselves.
 func (t *NetworkTransport) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -84,8 +84,9 @@ type observers struct {
 	newest view
 }
 
-// RegisterObserver adds an observer. A member may have a leader before NewRaft has returned, so an observer that is
-// added within Config.HeartbeatTimeout of the start also receives the observations that it missed.
+// RegisterObserver adds an observer. If it is called within Config.HeartbeatTimeout of the member's start, the observer
+// also receives the observations that it has missed. Otherwise it could miss the first election, which may end before
+// NewRaft returns.
 func (r *Raft) RegisterObserver(o *Observer) {
 	all := &r.observers
 	all.mu.Lock()
@@ -143,8 +144,8 @@ func (v *view) has(id ServerID) bool {
 	return slices.ContainsFunc(v.peers, func(p Server) bool { return p.ID == id })
 }
 
-// since returns the observations that describe the change from old to v. Every call reports all unresponsive peers,
-// even those that were already unresponsive in old.
+// since compares the member's current status v with an older one, and returns the observations to send for the
+// differences. A peer that does not answer heartbeats is reported on every call, not just the first time.
 func (v *view) since(old view) (news []any) {
 	if v.state != old.state {
 		news = append(news, v.state)

@@ -50,16 +50,20 @@ type Raft struct {
 	snapshots *snapshotStore
 	carrier   Transport // the transport that the program passed to NewRaft
 	transport transport.Transport
-	tunnel    *tunnel // nil if messages go directly through a NetworkTransport
+	// tunnel packs jraft's messages into AppendEntries calls of the program's own Transport. It is nil if the program
+	// uses a NetworkTransport directly.
+	tunnel *tunnel
 	// tap carries synthetic AppendEntries calls to a program that observes them by overriding
 	// NetworkTransport.Consumer. It is nil for other programs.
 	tap chan<- RPC
 
-	mu      sync.Mutex // held while the node is replaced, tuned or stopped
-	node    atomic.Pointer[node.Node]
-	config  atomic.Pointer[Config]
-	pauses  pauses
-	stretch int // the current factor for the election timeout; see watchPauses
+	mu     sync.Mutex // held while the node is replaced, tuned or stopped
+	node   atomic.Pointer[node.Node]
+	config atomic.Pointer[Config]
+	pauses pauses
+	// stretch multiplies the election timeout. It is normally 1, and is raised while the process is starved of CPU; see
+	// watchPauses.
+	stretch int
 
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}
@@ -73,8 +77,9 @@ type Raft struct {
 	stopped Future // nil before Shutdown
 }
 
-// NewRaft starts a member on stores that are empty, or that either library has written. It changes
-// nothing in them if it returns an error. A warning names the settings that have no effect here.
+// NewRaft starts a member. The stores may be empty, or contain data written by hashicorp/raft or by this package. If
+// NewRaft returns an error, it has not changed them. It logs a warning that lists the settings which this package
+// ignores.
 func NewRaft(conf *Config, fsm FSM, logs LogStore, stable StableStore, snaps SnapshotStore,
 	trans Transport,
 ) (*Raft, error) {
@@ -168,9 +173,10 @@ func (r *Raft) connect() error {
 	return nil
 }
 
-// otherAddress returns this member with its transport's address, if the configuration lists it under a different
-// address. Otherwise it returns nil. The configured address may be wrong without anyone having noticed, because in
-// hashicorp/raft no server dials the leader. So the member tries both of its addresses with peers that don't answer.
+// otherAddress returns this member's ID and actual transport address, if the configuration lists a different address
+// for it. Otherwise it returns nil. The node uses the result as a fallback address when peers don't answer.
+//
+// A wrong address in the configuration can go unnoticed under hashicorp/raft, where no server ever dials the leader.
 func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	self := jraft.Peer{ID: jraft.PeerID(r.config.Load().LocalID), Addr: r.transport.Addr()}
 	listed, ok := members.Peer(self.ID)
@@ -182,8 +188,8 @@ func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	return []jraft.Peer{self}
 }
 
-// startNode starts a jraft node on the program's stores. interrupted is true if the previous process ended while it was
-// testing a backup; startNode then clears the stored flag that says so.
+// startNode starts a jraft node on the program's stores. The parameter interrupted is true if a flag in the StableStore
+// shows that the previous process died while validating a backup. startNode clears that flag.
 func (r *Raft) startNode(interrupted bool) error {
 	members, err := r.logs.preload()
 	if err == nil && r.RestoreCommittedLogs {
@@ -217,7 +223,8 @@ func (r *Raft) startNode(interrupted bool) error {
 		replaced := r.Node() != n
 		r.mu.Unlock()
 		if !replaced {
-			r.Shutdown() // the program may have stopped the node itself
+			// The program may have stopped the node directly, through Raft.Node. Shut down the rest of the Raft too.
+			r.Shutdown()
 		}
 	})
 	return nil
@@ -256,7 +263,8 @@ func (r *Raft) bootstrap(c Configuration) error {
 		return err
 	case s.Term > 0 || s.Last > 0:
 		return ErrCantBootstrap
-	case !r.logs.seal(): // a leader has already contacted this member
+	// seal fails if the store has just been written to, which means that a leader has already contacted this member.
+	case !r.logs.seal():
 		return ErrCantBootstrap
 	}
 	err := r.Node().Stop(context.Background())
@@ -283,14 +291,16 @@ func (r *Raft) Shutdown() Future {
 	r.stopped = futureFunc(sync.OnceValue(func() error {
 		err := released.Error()
 		if c, ok := r.carrier.(WithClose); ok {
-			_ = c.Close() // the program may have closed it already
+			// Ignore the error, because the program may have closed the transport already.
+			_ = c.Close()
 		}
 		return err
 	}))
 	return r.stopped
 }
 
-// release waits for the background workers, and closes the tunnel and the snapshot store.
+// release waits for the background goroutines to exit, and then closes this package's adapters for the program's
+// transport and snapshot store.
 func (r *Raft) release() (err error) {
 	r.workers.Wait()
 	if r.tunnel != nil {
@@ -310,8 +320,8 @@ func (r *Raft) outside() bool {
 	return !listed
 }
 
-// noteAppended is called after the LogStore has stored entries. It emits metrics, and shows the entries to programs
-// that observe AppendEntries calls.
+// noteAppended is called after the LogStore has stored entries. It emits metrics, and forwards the entries to a program
+// that watches replication through NetworkTransport.Consumer.
 func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
 	if logs[0].Term == r.machine.leads.Load() {
 		metrics.since(begun, "leader", "dispatchLog")

@@ -20,14 +20,17 @@ func (r *Raft) Snapshot() SnapshotFuture {
 		if r.life.Err() == nil && !r.machine.changed.Load() {
 			return ErrNothingNewToSnapshot
 		}
-		r.snapshots.setOutdated(true) // force a snapshot, because programs also change their state outside the log
+		// Force a new snapshot even if no entry was applied since the last one. Some programs modify their FSM without
+		// going through the log.
+		r.snapshots.setOutdated(true)
 		defer r.snapshots.setOutdated(false)
 		meta, err := r.takeSnapshot()
 		for err == nil && !r.compacted(meta.Last.Index) && r.life.Err() == nil {
 			pause(r.life)
 		}
 		switch f.id = r.snapshots.currentID(); {
-		case errors.Is(err, ErrNothingNewToSnapshot): // the FSM returned this error, so unwrap it
+		// jraft has wrapped this error from the FSM. Return the bare value, so that callers can compare it with ==.
+		case errors.Is(err, ErrNothingNewToSnapshot):
 			return ErrNothingNewToSnapshot
 		case err != nil && r.life.Err() != nil:
 			return ErrRaftShutdown
@@ -39,8 +42,8 @@ func (r *Raft) Snapshot() SnapshotFuture {
 
 var errParked = fmt.Errorf("raft: no snapshot: %w; its log is kept", jraft.ErrRemoved)
 
-// takeSnapshot takes a snapshot. It gives up if the server has been removed and has paused applying, which may never
-// resume.
+// takeSnapshot takes a snapshot. It fails if the server has stopped applying entries because it was removed from the
+// group. The snapshot could otherwise block forever.
 func (r *Raft) takeSnapshot() (jraft.SnapshotMeta, error) {
 	ctx, cancel := context.WithCancelCause(r.life)
 	defer cancel(nil)
@@ -91,7 +94,8 @@ func (r *Raft) runSnapshots() {
 			s := r.Node().Status()
 			if covered := s.Snapshot.Last.Index; s.Applied > covered &&
 				uint64(s.Last-covered) >= r.config.Load().SnapshotThreshold {
-				_, _ = r.Node().Snapshot(r.life) // the node itself logs any failure
+				// Ignore the error, because the node logs a failed snapshot itself.
+				_, _ = r.Node().Snapshot(r.life)
 			}
 			due = vary()
 		}
@@ -107,8 +111,8 @@ func (r *Raft) compactRestore() {
 	}
 	if uint64(r.snapshots.current().Last.Index) < last {
 		if _, err := n.Snapshot(r.life); err != nil {
-			// Try again later. Either a backup is still being restored, or the snapshot has failed and the node has
-			// logged why.
+			// The caller retries at its next tick. There is nothing to log: either a backup is still being restored, or
+			// the node has already logged why the snapshot failed.
 			return
 		}
 	}
@@ -116,5 +120,7 @@ func (r *Raft) compactRestore() {
 	defer r.mu.Unlock()
 	usual, none := n.Tuning(), n.Tuning()
 	none.Snapshot.TrailingEntries = -1
-	_, _ = n.Tune(none), n.Tune(usual) // Tune fails only if the member has stopped
+	// Force a compaction of all entries that the snapshot covers, by briefly retaining no trailing entries. Tune fails
+	// only if the member has stopped.
+	_, _ = n.Tune(none), n.Tune(usual)
 }

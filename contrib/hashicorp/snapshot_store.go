@@ -24,9 +24,10 @@ var errOnlyStream = fmt.Errorf("%w: snapshots of hashicorp/raft have neither fil
 // snapshotStore implements [snapshot.Store] on the program's [SnapshotStore]. It exposes only the newest snapshot. The
 // program's store verifies the snapshots, and decides how many to keep.
 //
-// If the FSM persists its own state, its SnapshotStore may keep no snapshots at all. This package calls such a store
-// "live". Its List and Open return the FSM's current state, which may be newer than the last snapshot taken. It keeps a
-// snapshot from the leader only temporarily, under the sink's id, until FSM.Restore loads that snapshot.
+// If the FSM persists its own state, the program's store may save no snapshots at all. This package calls such a store
+// "live". List and Open of a live store return the FSM's current state, which may be newer than the last snapshot
+// taken. A snapshot received from the leader stays in a live store, under the ID of its SnapshotSink, only until
+// FSM.Restore has loaded it.
 type snapshotStore struct {
 	store     SnapshotStore
 	stable    StableStore
@@ -37,26 +38,31 @@ type snapshotStore struct {
 	// lastRestore is the index of the newest log entry that Raft.Restore has appended. It points to
 	// logStore.lastRestore.
 	lastRestore *atomic.Uint64
-	// live is set once the program's SnapshotStore has turned out to return the FSM's current state, instead of saved
-	// snapshots.
+	// live is true if the program's SnapshotStore saves no snapshots, and serves the FSM's current state instead. That
+	// is detected only when a snapshot is opened.
 	live atomic.Bool
 
 	mu       sync.Mutex
 	newest   jraft.SnapshotMeta
 	newestID string
-	outdated bool        // take the next snapshot even if nothing has been applied since the newest one
-	taken    jraft.Index // the last index of the latest snapshot that this member began to take
-	partial  jraft.LogID // a snapshot whose sink has not been closed, which some stores list anyway
+	// outdated forces the next snapshot to be taken, even if no entry has been applied since the previous snapshot.
+	outdated bool
+	// taken is the log index at which this member most recently started to snapshot its own state.
+	taken jraft.Index
+	// partial identifies the snapshot that is still being written. It must not be read, although some SnapshotStores
+	// already list it.
+	partial jraft.LogID
 }
 
-// snapshotNote is the metadata of a snapshot that [SnapshotMeta] has no fields for. It is kept in the [StableStore].
-// A snapshot without a note is read as hashicorp/raft would read it, which is safe.
+// snapshotNote is the part of jraft's snapshot metadata that does not fit into hashicorp/raft's [SnapshotMeta]. It is
+// saved separately, in the [StableStore]. It is optional: a snapshot can safely be loaded with its SnapshotMeta alone.
 type snapshotNote struct {
 	Term          jraft.Term  `json:"term"`
 	Index         jraft.Index `json:"index"`
 	Time          time.Time   `json:"time"`
 	Configuration []byte      `json:"configuration"`
-	Configured    jraft.Index `json:"configured"` // the index of the configuration
+	// Configured is the log index of the entry that Configuration comes from.
+	Configured jraft.Index `json:"configured"`
 }
 
 func noteOf(m jraft.SnapshotMeta) snapshotNote {
@@ -70,7 +76,9 @@ func lastOf(m *SnapshotMeta) jraft.LogID {
 	return jraft.LogID{Term: jraft.Term(m.Term), Index: jraft.Index(m.Index)}
 }
 
-// ourMeta converts a snapshot's metadata to jraft's, and adds the fields from its snapshotNote, if rawNotes has one.
+// ourMeta converts a snapshot's metadata from hashicorp/raft's type to jraft's. rawNotes is a JSON list of the
+// additional metadata that jraft saves for recent snapshots. If an element matches this snapshot, it supplies the time
+// and the full configuration.
 func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err error) {
 	if m.Version != SnapshotVersionMax {
 		return meta, fmt.Errorf("%w: it has version %d; take a snapshot with hashicorp/raft 1.x first",
@@ -82,12 +90,12 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 		return meta, err
 	}
 	var notes []snapshotNote
-	_ = json.Unmarshal(rawNotes, &notes) // there may be no notes
+	// Ignore the error: this additional metadata is optional, and rawNotes may be empty.
+	_ = json.Unmarshal(rawNotes, &notes)
 	for _, n := range notes {
 		c, err := jraft.DecodeConfiguration(jraft.Index(index), n.Configuration)
-		// A configuration index of 1 indicates a snapshot written by RecoverCluster. Don't apply the extra metadata
-		// from the StableStore to it: that metadata may belong to a snapshot from before the recovery with the same
-		// last entry.
+		// RecoverCluster writes a snapshot with configuration index 1. That snapshot may end at the same entry as one
+		// from before the recovery, and must not inherit the metadata that was saved for the older snapshot.
 		recovered := index == 1
 		if err == nil && !recovered && n.Term == meta.Last.Term && n.Index == meta.Last.Index &&
 			sameServers(c, meta.Configuration) {
@@ -97,8 +105,9 @@ func ourMeta(m *SnapshotMeta, rawNotes []byte) (meta jraft.SnapshotMeta, err err
 	return meta, nil
 }
 
-// load restores the newest usable snapshot. lastIndex is the end of the log. load falls back to an older snapshot only
-// if the log reaches the newest snapshot's index, because this member must not forget entries that it has acknowledged.
+// load restores the newest usable snapshot. If the newest snapshot can't be loaded, it tries older ones, but only if
+// the log, which ends at lastIndex, reaches at least as far as the newest. Otherwise this member would lose entries
+// that it has acknowledged.
 func (s *snapshotStore) load(lastIndex uint64, restore func(id string) error) error {
 	all, listErr := s.store.List()
 	notes, err := optional(s.stable.Get([]byte(keySnapshots)))
@@ -170,8 +179,8 @@ func (s *snapshotStore) All() []jraft.SnapshotMeta {
 	return nil
 }
 
-// open returns the content of snapshot want, or a later state if the store has only that. It finds the snapshot by
-// its last entry, because stores may change a snapshot's id.
+// open opens the requested snapshot. If the store no longer has it, open may return a newer one. Snapshots are matched
+// by the term and index of their last entry, because some stores change a snapshot's ID.
 func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadCloser, error) {
 	all, err := s.store.List()
 	if err != nil || len(all) == 0 {
@@ -188,9 +197,9 @@ func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadClo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Raft.Restore replicates a backup as a series of log entries. If the store has returned a newer state than was
-	// requested, its index may lie within that series. Reject it, because a follower that installed it would miss the
-	// first part of the backup.
+	// The store may have returned a newer snapshot than was requested. Reject it if it might end in the middle of the
+	// log entries that replicate a backup for Raft.Restore. A follower that installed it would miss the first part of
+	// the backup.
 	amidRestore := m.Index > uint64(want.Last.Index) && s.lastRestore.Load() > uint64(want.Last.Index)
 	if m.Index < uint64(want.State) || lastOf(m) == s.partial || amidRestore {
 		_ = content.Close() // a read-only stream loses nothing if Close fails
@@ -203,8 +212,8 @@ func (s *snapshotStore) Open(last jraft.LogID) (snapshot.Reader, error) {
 	switch meta := s.current(); {
 	case meta.Last != last:
 		return nil, fmt.Errorf("%w: %v", snapshot.ErrGone, last)
-	// This snapshot was loaded at startup or received from the leader, so the FSM has already restored it. An empty
-	// reader is enough.
+	// This member did not take the snapshot in this run, but loaded it at startup or received it from the leader. In
+	// both cases the FSM has already restored it, so return an empty reader.
 	case last.Index != s.lastTaken():
 		return snapshotReader{io.NopCloser(io.MultiReader()), meta}, nil
 	default:
@@ -224,7 +233,7 @@ func (s *snapshotStore) Close() error {
 	return nil
 }
 
-// Create begins a snapshot of this member's own state.
+// Create starts to write a snapshot of the local FSM to the program's SnapshotStore.
 func (s *snapshotStore) Create(meta jraft.SnapshotMeta) (snapshot.Writer, error) {
 	if ahead := s.state.ahead.Load(); uint64(meta.Last.Index) < ahead {
 		return nil, fmt.Errorf("%w: the state machine has the entries up to %d, and the member has not reached that index yet; "+
@@ -304,7 +313,9 @@ func (w *snapshotWriter) Commit() (jraft.SnapshotMeta, error) {
 	}
 	s, id := w.store, w.sink.ID()
 	if all, err := s.store.List(); err == nil && len(all) > 0 {
-		w.meta.Bytes = all[0].Size // used only for reporting; a transfer gets the size from Open
+		// This size is only informational. When the snapshot is sent to a follower, its size is taken from
+		// SnapshotStore.Open.
+		w.meta.Bytes = all[0].Size
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -317,7 +328,8 @@ func (w *snapshotWriter) Commit() (jraft.SnapshotMeta, error) {
 func (w *snapshotWriter) Abort() {
 	if !w.closed {
 		w.closed = true
-		_ = w.sink.Cancel() // the sink was not closed, so any leftover is not a valid snapshot
+		// A failed Cancel is harmless: data in a sink that was never closed does not count as a snapshot.
+		_ = w.sink.Cancel()
 	}
 }
 

@@ -30,7 +30,8 @@ const (
 // chunkRequest is a follower's request for the next chunk of a snapshot. It is encoded field by field, in little
 // endian.
 type chunkRequest struct {
-	Transfer uint64 // a random id for the transfer
+	// Transfer is a random ID that is the same in all requests of one download.
+	Transfer uint64
 	Last     jraft.LogID
 	Offset   int64
 }
@@ -38,9 +39,9 @@ type chunkRequest struct {
 // chunkHead is the header of the reply to a chunkRequest. It is followed by the chunk's data, and by a checksum of
 // both. An empty reply means that the sender does not have the snapshot, or has dropped the transfer.
 //
-// Some SnapshotStores return a newer state than the requested snapshot. The first chunk then begins with that state's
-// [SnapshotMeta] as JSON, and Offset is minus the length of the JSON. Followers of earlier releases reject such a
-// reply, but they could never install snapshots from those stores anyway.
+// Some SnapshotStores can only provide a newer snapshot than the requested one. The sender signals that with a negative
+// Offset in the first chunk: the first -Offset bytes of the data are then the newer [SnapshotMeta], as JSON. Followers
+// that run an earlier release reject a negative Offset, but those releases never supported such stores.
 type chunkHead struct {
 	Offset, Total int64
 	Time          uint64 // the time of the snapshot's last entry
@@ -53,9 +54,10 @@ type transfer struct {
 	mu      sync.Mutex
 	closed  bool
 	content io.ReadCloser // nil before the first chunk and after the last
-	head    chunkHead     // the header of reply
-	next    int64
-	reply   []byte
+	// head is the header of the chunk that was sent last.
+	head  chunkHead
+	next  int64
+	reply []byte
 }
 
 type transfers struct {
@@ -131,7 +133,8 @@ func (s *snapshotStore) Serve(_ time.Duration, request, into []byte) ([]byte, er
 			"last", r.Last.String(), "error", err)
 		s.setOutdated(true)
 	}
-	// Close a transfer that has failed, or that has only one chunk. A retry of that chunk reopens the snapshot.
+	// Release the transfer at once if it has failed, or if the whole snapshot fits into the first chunk. If the
+	// follower asks for the first chunk again, the snapshot is simply reopened.
 	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes {
 		s.transfers.close(r.Transfer)
 	}
@@ -256,8 +259,8 @@ func (in *installation) Err() error   { return in.err }
 func (in *installation) Bytes() int64 { return in.received.Load() }
 func (in *installation) Done() bool   { return in.done }
 
-// switchToLaterState is called when the sender provides a newer snapshot than the one requested. It validates
-// description, the newer snapshot's SnapshotMeta as JSON, and continues the installation with that metadata.
+// switchToLaterState handles a sender that provides a newer snapshot than this member requested. The argument is the
+// newer snapshot's SnapshotMeta as JSON. If it is valid, the installation continues with that snapshot.
 func (in *installation) switchToLaterState(description []byte) error {
 	var m SnapshotMeta
 	if json.Unmarshal(description, &m) != nil || m.Index <= uint64(in.meta.Last.Index) ||

@@ -21,7 +21,8 @@ import (
 // it once it has caught up.
 const stagingPriority = math.MaxInt32
 
-// joinStallTimeout is the minimum time without progress after which a new voter is added as [Staging] instead.
+// joinStallTimeout is the minimum time that AddVoter waits for a new server that makes no progress catching up.
+// AddVoter then adds the server without a vote, as [Staging].
 const joinStallTimeout = time.Second
 
 var errStalled = errors.New("the new voter does not catch up")
@@ -57,8 +58,8 @@ func (c *changer) addVoter(p jraft.Peer) error {
 	return err
 }
 
-// awaitStall reports whether a nonvoter stops catching up before ctx ends. The server may be down, or its FSM may
-// block in Restore until the call that adds the server has returned.
+// awaitStall watches a server that AddVoter is catching up. It returns true once the server stops making progress, or
+// false if ctx ends first. A server stalls if it is down, or if its FSM.Restore blocks until AddVoter has returned.
 func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
 	var last node.PeerStatus
 	for tick, advanced := time.Tick(joinStallTimeout/10), time.Now(); ; {
@@ -96,14 +97,14 @@ func (r *Raft) promoteStaging() {
 			p.LastHeard > r.heartbeats(3) {
 			continue
 		}
+		// Ignore a failed promotion, because this function runs periodically and will try again.
 		_ = r.change(uint64(s.Configuration.Index), 0, func(c *changer) error {
 			return c.make(promotion(&c.members, p.ID)...)
-		}).Error() // after an error, runStaging tries again
+		}).Error()
 		return
 	}
 }
 
-// runStaging periodically calls promoteStaging.
 func (r *Raft) runStaging() {
 	for tick := time.Tick(100 * time.Millisecond); ; {
 		select {

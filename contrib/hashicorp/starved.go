@@ -8,17 +8,18 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// A member sends and answers heartbeats in the same goroutine that checks its timeouts. If that goroutine gets no CPU
-// for a whole timeout, a leader has sent no heartbeats, sees no replies, and steps down. hashicorp/raft has a
-// goroutine for each follower, and checks the clock less often. Programs written for it set timeouts of 50 ms, and
-// expect them to work on a busy machine.
+// This file lengthens the election timeout while the process is starved of CPU.
 //
-// Long scheduling pauses are usually preceded by short ones. So a process whose own timers fire late lengthens its
-// timeout for a while.
+// Programs written for hashicorp/raft set timeouts as low as 50 ms, and expect them to work on a busy machine. That
+// library has a goroutine for each follower, and checks the clock less often. In jraft, one goroutine handles both
+// heartbeats and timeouts. If it gets no CPU for a whole timeout, a leader sends no heartbeats, sees no replies, and
+// steps down.
+//
+// Long scheduling pauses are usually preceded by short ones, so timers that fire late serve as the early warning.
 
 const (
 	// maxStretch is the largest factor by which the election timeout is lengthened while the process is starved of CPU.
-	// It bounds how much later a dead machine is noticed.
+	// The limit keeps a real failure of the leader from going unnoticed for too long.
 	maxStretch = 3
 	// pauseMargin is a safety factor. After a scheduling pause, the election timeout is lengthened to tolerate a pause
 	// this many times as long.
@@ -32,7 +33,8 @@ const (
 // CPU. until[n] is the time until which the factor is at least n.
 type pauses struct{ until [maxStretch + 1]time.Time }
 
-// note records how late a timer has fired, and returns the factor by which to multiply the election timeout.
+// note records a scheduling pause, measured by how late a timer has fired. It returns the factor by which the election
+// timeout must be multiplied to tolerate the recent pauses.
 func (p *pauses) note(now time.Time, late, timeout time.Duration) int {
 	p.until[min(1+int(pauseMargin*max(late, 0)/timeout), maxStretch)] = now.Add(stretchTime)
 	stretch := maxStretch
@@ -72,7 +74,8 @@ func (r *Raft) notePause(late time.Duration) {
 	_ = r.Node().Tune(t) // Tune fails only if the member has stopped
 }
 
-// stretched is like [tuning], but multiplies the timeout by r.stretch. The caller holds r.mu.
+// stretched converts c to jraft's settings, and multiplies the election timeout by r.stretch to allow for recent CPU
+// starvation. The caller holds r.mu.
 func (r *Raft) stretched(c *Config) node.Tuning {
 	t := tuning(c)
 	t.ElectionTimeout *= time.Duration(r.stretch)

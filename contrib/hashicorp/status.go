@@ -50,7 +50,8 @@ func (r *Raft) Leader() ServerAddress {
 func (r *Raft) LastContact() time.Time { return r.lastContact(new(r.Node().Status())) }
 
 func (r *Raft) lastContact(s *node.Status) time.Time {
-	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the member has only just stepped down
+	// The member has only just stepped down, and the time of that has not been recorded yet. Report the current time.
+	if r.machine.leads.Load() != 0 && s.Role != node.Leader {
 		return time.Now()
 	}
 	if led := r.ledUntil.Load(); led != nil && led.After(s.LeaderContact) {
@@ -64,8 +65,9 @@ func (r *Raft) lastStored() jraft.Index {
 	return max(r.logs.stored.lastIndex(), r.snapshots.current().Last.Index)
 }
 
-// storedStatus returns the status with its indexes adjusted to what the program can observe. They exclude entries
-// that are not in the LogStore yet, and include everything that the FSM has been given, even by a restore or replay.
+// storedStatus returns the node's status, with its last, commit and applied indexes corrected to match the program's
+// own stores and FSM. The indexes are lowered to exclude entries that are not in the LogStore yet. They are raised if
+// the FSM is ahead of the node, for example after restoring a snapshot.
 func (r *Raft) storedStatus() node.Status {
 	s, ahead := r.Node().Status(), jraft.Index(r.machine.ahead.Load())
 	current := jraft.Index(r.machine.current.Load())
@@ -92,7 +94,8 @@ func (r *Raft) String() string {
 	return "Node at " + string(r.carrier.LocalAddr()) + " [" + r.State().String() + "]"
 }
 
-// Stats returns the status under the keys of hashicorp/raft. "fsm_pending" counts entries.
+// Stats returns the member's status, with the same map keys as in hashicorp/raft. The value of "fsm_pending" is the
+// number of entries that are committed but not yet applied.
 func (r *Raft) Stats() map[string]string {
 	s := r.storedStatus()
 	stats := map[string]string{

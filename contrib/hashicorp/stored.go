@@ -10,8 +10,9 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// storedEntries tracks which entries the LogStore has. A member may be ahead of its store, but programs expect the
-// store to contain every entry that is applied or reported as committed.
+// storedEntries tracks which entries have been written to the LogStore, so that callers can wait for an entry. jraft
+// may commit an entry before the local write has finished. Programs written for hashicorp/raft, however, expect every
+// committed or applied entry to be in their store.
 type storedEntries struct {
 	mu      sync.Mutex
 	base    jraft.Index // a snapshot covers the entries up to here

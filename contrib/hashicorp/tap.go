@@ -8,12 +8,13 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// Some programs override Consumer of their NetworkTransport, and learn the leader's progress from the AppendEntries
-// calls that pass through. This library makes no such calls, so it feeds them synthetic ones. Otherwise the programs'
-// checks for stale reads would always pass.
+// Some programs detect stale reads on a follower by watching the leader's progress in incoming AppendEntries RPCs. They
+// intercept the RPCs by overriding NetworkTransport.Consumer. jraft uses a different protocol, so this file generates
+// synthetic RPCs for such programs. Without them, a program would never notice that a follower lags.
 
-// startTap supports programs that observe AppendEntries calls by overriding NetworkTransport.Consumer. It periodically
-// sends synthetic calls to the channel in. The program forwards them to the channel out, where they are discarded.
+// startTap starts two goroutines for a program that intercepts AppendEntries RPCs by overriding
+// NetworkTransport.Consumer. One periodically sends the program a synthetic RPC on the first channel. The other
+// discards the RPCs that the program passes on through the second channel.
 func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	r.tap = in
 	r.workers.Go(func() {
@@ -37,8 +38,8 @@ func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
 	})
 }
 
-// feedTap sends a synthetic AppendEntries call with these entries to a program that observes such calls by overriding
-// NetworkTransport.Consumer. It does nothing on the leader.
+// feedTap reports entries to the program as a synthetic AppendEntries RPC. It does so only on a follower, and only if
+// the program intercepts RPCs by overriding NetworkTransport.Consumer.
 func (r *Raft) feedTap(entries []*Log) {
 	if r.tap == nil || r.Node() == nil {
 		return

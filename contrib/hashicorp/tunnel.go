@@ -14,9 +14,12 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// tunnel implements [transport.Transport] on top of the AppendEntries calls of any [Transport]. A call carries either
-// one encoded message per entry, or a single request. The reply to a request is returned in the Addr field of the
-// response's header. The calls have term 0, so hashicorp/raft rejects them.
+// tunnel carries jraft's traffic over any hashicorp/raft [Transport], by disguising it as AppendEntries RPCs. It
+// implements [transport.Transport].
+//
+// The entries of an RPC contain either one-way messages, one in each entry, or a single request that needs a reply.
+// That reply travels in the Addr field of the response's header. The RPCs have term 0, so a real hashicorp/raft server
+// rejects them.
 type tunnel struct {
 	transport.Registry
 	carrier  Transport
@@ -30,7 +33,8 @@ type tunnel struct {
 	lanes map[route]*lane
 }
 
-// These values in PrevLogTerm mark an AppendEntries call as tunneled, and say what it carries.
+// jraft disguises its traffic as AppendEntries RPCs of the program's transport. These magic values in PrevLogTerm
+// identify such an RPC, and say whether it carries one-way messages or a request that needs a reply.
 const (
 	tunnelMessages = 0x6a72616674_01
 	tunnelRequest  = 0x6a72616674_02
@@ -40,8 +44,8 @@ const (
 // limit.
 const tunnelCallBytes = 1 << 20
 
-// tunnelErrors lists the errors of a request. A response carries the index into this list in LastLog, so only ever
-// append to it.
+// tunnelErrors lists the errors that can be returned to a peer. An error is sent as its index in this list, in
+// AppendEntriesResponse.LastLog. The order is thus part of the wire format, so add new errors only at the end.
 var tunnelErrors = [...]error{
 	transport.ErrUnreachable, transport.ErrServe, transport.ErrNoMember, transport.ErrNoServer,
 	jraft.ErrBusy, jraft.ErrWrongCluster, jraft.ErrTooLarge, jraft.ErrCorrupt,
@@ -61,8 +65,8 @@ type lane struct {
 	bytes int
 }
 
-// newTunnel returns a transport that wraps jraft's messages in AppendEntries calls of carrier. It can send at once, but
-// receives only after listen is called.
+// newTunnel returns a jraft transport that packs its messages into AppendEntries RPCs of the given hashicorp/raft
+// transport. It can send at once, but receives only after its listen method is called.
 func newTunnel(carrier Transport, maxBytes int) *tunnel {
 	t := &tunnel{carrier: carrier, maxBytes: maxBytes, lanes: map[route]*lane{}}
 	t.life, t.end = context.WithCancel(context.Background())
@@ -121,7 +125,8 @@ func (t *tunnel) Send(addr string, msgs []jraft.Message) {
 
 func (t *tunnel) drain(to route) {
 	for batch := t.take(to); batch != nil; batch = t.take(to) {
-		_, _ = t.carry(to, tunnelMessages, batch) // Raft resends lost messages
+		// Ignore a failed send, because Raft tolerates lost messages.
+		_, _ = t.carry(to, tunnelMessages, batch)
 	}
 }
 

@@ -30,7 +30,8 @@ func unusedSettings(c *Config, trans Transport) (names []string) {
 	return names
 }
 
-// warnOfUnused logs the unused settings, except for those that were reported before.
+// warnOfUnused logs a warning about the settings that the program has set, but that jraft ignores. It leaves out the
+// given names, which were already reported.
 func (r *Raft) warnOfUnused(reported []string) {
 	c := r.config.Load()
 	names := slices.DeleteFunc(unusedSettings(c, r.carrier),

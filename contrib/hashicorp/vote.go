@@ -27,11 +27,12 @@ const (
 // further vote in that term. hashicorp/raft behaves in the same way when it finds a vote stored by jraft.
 const theirCandidate = "a-candidate-of-hashicorp-raft"
 
-// candidatePrefix returns the prefix with which a vote's candidate id is stored. The prefix ties the id to its term.
+// candidatePrefix returns the prefix that is stored before the ID of the candidate that this member voted for. It
+// contains the term of the vote, so that a candidate from an older term can be recognized.
 //
-// hashicorp/raft stores a vote in two writes: first the term, then the candidate. A crash in between leaves the new
-// term next to the old candidate. Without the prefix, jraft would read that as a vote in the new term, granted without
-// comparing logs.
+// That is needed because hashicorp/raft stores a vote in two writes: first the term, then the candidate. A crash in
+// between leaves the new term next to the old candidate. jraft must not mistake that for a vote in the new term, since
+// the candidate's log was never checked.
 func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
 
 // optional treats a missing key as a zero value. Stores have no common error value for a missing key, only the text

@@ -14,7 +14,8 @@ import (
 // working, jraft packs its outgoing messages into calls of the wrapper's AppendEntries. The wrapped NetworkTransport
 // unpacks them and sends them as usual, so the receiver needs no wrapper.
 
-// findNetwork returns the NetworkTransport that t is, embeds or wraps, or nil if there is none.
+// findNetwork returns the NetworkTransport behind t, or nil if there is none. t may be the NetworkTransport itself, a
+// type that embeds it, or a wrapper that forwards calls to it. The second result is true for a wrapper.
 func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
 	if has, ok := t.(hasNetwork); ok {
 		return has.network(), false
@@ -24,7 +25,8 @@ func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
 		if n, ok := rpc.Command.(*NetworkTransport); ok {
 			offer(found, n, false, nil)
 		} else {
-			rpc.Respond(nil, errOtherLibrary) // a real heartbeat here can only come from hashicorp/raft
+			// Reject a real heartbeat RPC. jraft never sends one, so the sender must be running hashicorp/raft.
+			rpc.Respond(nil, errOtherLibrary)
 		}
 	})
 	select {
@@ -42,7 +44,8 @@ func (t *NetworkTransport) SetHeartbeatHandler(handler func(RPC)) {
 	}
 }
 
-// throughWrapper receives from the network, and sends through the program's wrapper.
+// throughWrapper is the transport that jraft uses if the program has wrapped a NetworkTransport in its own Transport
+// type. Outgoing messages pass through that wrapper. Incoming messages come directly from the NetworkTransport.
 type throughWrapper struct {
 	namingTransport
 	out *tunnel
@@ -56,8 +59,9 @@ func (t throughWrapper) Call(
 	return t.out.Call(ctx, addr, r)
 }
 
-// probeID is an invalid server id. Only the EncodePeer method of a NetworkTransport returns probeAnswer for it, which
-// lets hidesNetwork detect a NetworkTransport inside a wrapper.
+// probeID and probeAnswer detect whether a program's Transport wraps a NetworkTransport. When
+// NetworkTransport.EncodePeer is called with probeID, which is not a valid server ID, it returns probeAnswer. No other
+// transport does that.
 const probeID, probeAnswer = "jraft: who is there?", "jraft: a NetworkTransport"
 
 // EncodePeer returns the address.
@@ -68,7 +72,8 @@ func (*NetworkTransport) EncodePeer(id ServerID, addr ServerAddress) []byte {
 	return []byte(addr)
 }
 
-// hidesNetwork reports whether t wraps a NetworkTransport that findNetwork can't reach.
+// hidesNetwork reports whether t forwards EncodePeer to a NetworkTransport. It is called after findNetwork has found
+// none, to detect a wrapper that fails to forward SetHeartbeatHandler.
 func hidesNetwork(t Transport) bool {
 	return string(t.EncodePeer(probeID, t.LocalAddr())) == probeAnswer
 }
@@ -76,8 +81,9 @@ func hidesNetwork(t Transport) bool {
 var errHiddenNetwork = errors.New("raft: the type that wraps the NetworkTransport must pass " +
 	"SetHeartbeatHandler on to it")
 
-// AppendEntries sends the messages that a [Raft] has tunneled through a wrapper. It can't send a real call of
-// hashicorp/raft, and fails with [errors.ErrUnsupported] for those.
+// AppendEntries exists for programs that wrap this transport in their own [Transport]. [Raft] then packs its messages
+// into AppendEntries calls of the wrapper, and this method unpacks and sends them. It fails with
+// [errors.ErrUnsupported] for a real request of hashicorp/raft.
 func (t *NetworkTransport) AppendEntries(
 	_ ServerID, to ServerAddress, call *AppendEntriesRequest, response *AppendEntriesResponse,
 ) error {

@@ -1,6 +1,6 @@
-// Package raft is this module's indirection for importing the original hashicorp/raft. Programs don't import it.
+// Package raft re-exports the original hashicorp/raft for use within this module. Programs don't import it.
 //
-// Normally the package consists of aliases for the original's names. If a program's go.mod replaces hashicorp/raft with
-// this module, the aliases would refer back to this module. Such a program therefore needs a second replace directive,
-// which replaces this package with the original.
+// It exists for programs whose go.mod replaces hashicorp/raft with this module. In such a build, importing
+// hashicorp/raft directly would make this module import itself. The program therefore adds a second replace directive,
+// which points this package at the original library.
 package raft

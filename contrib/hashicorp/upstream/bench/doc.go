@@ -1,3 +1,3 @@
-// Package raftbench is how this module reaches the benchmarks of hashicorp/raft. Programs don't
-// import it.
+// Package raftbench re-exports the store benchmarks of the original hashicorp/raft for use within this module. Programs
+// don't import it.
 package raftbench
