@@ -79,8 +79,8 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	return d
 }
 
-// These are the names of the metrics that have extra labels, or are not always exported. The simpler metrics are listed
-// in the variable values.
+// These are the names of the metrics that have extra labels, or are not always exported. The simpler metrics are
+// defined in the table below.
 const (
 	logRoom         = "jraft_log_room_bytes"
 	lastBackup      = "jraft_last_backup_timestamp_seconds"
@@ -231,7 +231,9 @@ func (c *Collector) collectHealth(out chan<- prometheus.Metric) {
 		send(canCommit, number(h.CanCommit))
 		send(spareVoters, float64(h.Spare))
 	}
-	series := map[[2]string]bool{} // removes duplicates: two findings may differ only in their text
+	// Collect the distinct (member, kind) label pairs. Two health problems may have the same labels, but a series must
+	// be exported only once.
+	series := map[[2]string]bool{}
 	for _, f := range slices.Concat(h.Problems, h.Warnings) {
 		series[[2]string{string(f.Member), f.Kind}] = true
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/service"
 )
 
-// Handler serves the metrics of a member, a Host or a process of a cluster, together with those of
-// the default registry, which has the Go runtime's and the program's own. It is meant for the field
-// Metrics of [service.Config]:
+// Handler serves the metrics of b, which is a [node.Node], a [node.Host] or a [cluster.Cluster]. It also serves
+// Prometheus's default registry, which has the metrics of the Go runtime and of the program. Assign it to the Metrics
+// field of [service.Config]:
 //
 //	config.Metrics = raftprom.Handler
 //
