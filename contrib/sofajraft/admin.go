@@ -16,8 +16,9 @@ import (
 // job is an admin request that a local member has sent to a Java leader. The member repeats the request until the job
 // is done.
 type job struct {
-	id    uint64
-	reply chan member.AdminReply // capacity 1
+	id uint64
+	// reply buffers the result once the request has finished.
+	reply chan member.AdminReply
 }
 
 // keptJobs is how many results of admin requests are cached, because a reply may be lost and the request repeated.
@@ -40,8 +41,9 @@ func (g *group) jobOf(id uint64) (j *job, known bool) {
 	return j, false
 }
 
-// askLeader forwards a membership change or a leadership transfer to the CliService of a Java leader. If that takes
-// more than half an election timeout, it replies that the request is pending, and the member asks again.
+// askLeader forwards the local member's request for a membership change or a leadership transfer to a Java leader. If
+// the leader does not answer within half an election timeout, askLeader returns a "pending" reply, and the local member
+// asks again.
 func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte, error) {
 	r, err := member.DecodeAdminRequest(body)
 	if err != nil {
@@ -60,7 +62,8 @@ func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte
 	reply := member.AdminReply{Pending: true}
 	select {
 	case reply = <-j.reply:
-		j.reply <- reply // put the reply back, in case it is lost and the request is repeated
+		// Put the reply back into the channel, so that a retry of the same request gets it too.
+		j.reply <- reply
 	case <-time.After(g.t.o.ElectionTimeout / 2):
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -69,7 +72,7 @@ func (g *group) askLeader(ctx context.Context, addr string, body []byte) ([]byte
 	return member.EncodeAdminReply(&reply)
 }
 
-// leaderCalls makes calls to one leader.
+// leaderCalls sends admin RPCs, such as membership changes, to the Java leader at addr.
 type leaderCalls struct {
 	g    *group
 	ctx  context.Context
@@ -81,7 +84,8 @@ func (l *leaderCalls) ask(m *wire.Method, request wire.Message) (wire.Message, e
 	return r, mapError(err)
 }
 
-// mapError wraps an error from a Java leader in the error that a leader of this library would have returned.
+// mapError translates the error code in a Java leader's response to the equivalent error of package raft. The result
+// also wraps the original error.
 func mapError(err error) error {
 	var remote *remoteError
 	if !errors.As(err, &remote) {
@@ -101,9 +105,9 @@ func mapError(err error) error {
 	return fmt.Errorf("%w: %w", is, err)
 }
 
-// busyError is the "busy" response of a Java leader to an admin request. Either a membership change is in progress, or
-// the leader has only just been elected; sofa-jraft does not say which. The request is retried until the caller gives
-// up, because a newly elected Go leader would also make the caller wait.
+// busyError is the "busy" response of a Java leader to an admin request. It means that a membership change is in
+// progress, or that the leader has only just been elected; sofa-jraft does not say which. A Go leader would make the
+// caller wait in the second case. To match that, the request is retried until the caller gives up.
 type busyError struct{ error }
 
 // Unwrap returns the wrapped error.
@@ -122,7 +126,9 @@ func (g *group) runAdminRequest(addr string, r *member.AdminRequest) member.Admi
 	l := &leaderCalls{g, ctx, addr}
 	before, err := l.configuration()
 	if err != nil {
-		if !answered(err) { // this call changes nothing, so the member can safely retry
+		// If the leader has not answered, return ErrNoLeader, which makes the local member retry. That is safe, because
+		// so far only the configuration was requested.
+		if !answered(err) {
 			err = fmt.Errorf("%w: %w", raft.ErrNoLeader, err)
 		}
 		return member.AdminReply{Err: err}
@@ -154,8 +160,8 @@ func (l *leaderCalls) configuration() (raft.Configuration, error) {
 	return wire.ParseConfiguration(p.Peers, nil, p.Learners)
 }
 
-// transfer starts a leadership transfer, and replies that it is pending. The member repeats its request until it
-// observes the next leader.
+// transfer asks the Java leader to transfer its leadership. On success it returns a "pending" reply, so that the local
+// member keeps polling until it sees a new leader.
 func (l *leaderCalls) transfer(conf *raft.Configuration, to raft.PeerID) member.AdminReply {
 	one := wire.OnePeer{Group: string(l.g.member.Group), Leader: l.addr}
 	if to != "" {
@@ -174,8 +180,8 @@ func (l *leaderCalls) transfer(conf *raft.Configuration, to raft.PeerID) member.
 	return member.AdminReply{Pending: true}
 }
 
-// change requests a membership change that sofa-jraft can make in one step. If unknown is true, the change may have
-// been made despite the error.
+// change asks the Java leader to go from one configuration to another. The difference must fit into a single admin RPC
+// of sofa-jraft. The boolean result is true if the outcome is unknown: the change may have been made despite the error.
 func (l *leaderCalls) change(before, after *raft.Configuration) (unknown bool, err error) {
 	voterIn, voterOut := missing(after.Voters, before.Voters), missing(before.Voters, after.Voters)
 	learnerIn, learnerOut := missing(after.Learners, before.Learners),

@@ -11,10 +11,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ServeCLI lets the member answer the CliService of sofa-jraft, with which Java programs find the leader, change the
-// membership, transfer leadership and take snapshots. Anyone who reaches the port can do that, as with members of
-// sofa-jraft. By default, such calls are answered with an error that says that the service is off. Passing nil turns
-// it off again.
+// ServeCLI lets n answer calls of CliService, the admin API of sofa-jraft. Java programs use it to find the leader,
+// change the membership, transfer leadership and take snapshots. As in sofa-jraft, anyone who can reach the port can
+// make these calls.
+//
+// The service is off by default, and its calls fail with an error that says so. ServeCLI(nil) turns it off again.
 func (t *Transport) ServeCLI(n *node.Node) {
 	if n == nil {
 		t.mu.Lock()

@@ -31,9 +31,11 @@ type depot struct {
 	// moving is held while a snapshot is copied into this staging store.
 	moving sync.Mutex
 
-	mu      sync.Mutex
-	offered map[int64]*offer // by reader id, which is part of the snapshot's URI
-	last    int64            // the last reader id that was assigned
+	mu sync.Mutex
+	// offered contains the snapshots that Java followers may download now. The key is the ID at the end of the
+	// snapshot's download URI.
+	offered map[int64]*offer
+	last    int64 // the last reader id that was assigned
 }
 
 func openDepot(dir string, m transport.Member) (*depot, error) {
@@ -98,7 +100,7 @@ func copyFile(w io.Writer, read source, name string, count int64) error {
 	}
 }
 
-// tableBytes bounds the table of a snapshot's files.
+// tableBytes is the size limit for the list of a snapshot's files, which is downloaded from a Java leader.
 const tableBytes = 4 << 20
 
 type bounded struct{ b []byte }
@@ -202,7 +204,8 @@ type offer struct {
 	closed bool
 }
 
-// offer opens a snapshot in the depot for a Java follower. The returned reader id is valid until withdraw is called.
+// offer makes a staged snapshot available for download by a Java follower. It returns the ID that the follower must
+// send with its requests. The ID is valid until it is passed to depot.withdraw.
 func (d *depot) offer(last raft.LogID) (reader int64, err error) {
 	snap, err := d.store.Open(last)
 	if err != nil {
@@ -219,7 +222,7 @@ func (d *depot) offer(last raft.LogID) (reader int64, err error) {
 	return d.last, nil
 }
 
-// describe encodes the table of the snapshot's files into o.table.
+// describe encodes the snapshot's metadata and file names in sofa-jraft's format, and stores the result in o.table.
 func (o *offer) describe() error {
 	if n, err := io.ReadFull(o.snap, make([]byte, 1)); n > 0 {
 		return errors.New("the state machine has written a stream, which sofa-jraft does not support: write files, with AddFile")
@@ -286,8 +289,8 @@ func (o *offer) read(name string, offset, count int64) (b []byte, eof bool, err 
 	n += more
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		// Compare with == to match only the errors of ReadFull itself. An EOF that the store has wrapped is a failure,
-		// and not the end of the file.
+		// The file ends here. This case uses == instead of errors.Is on purpose: a wrapped EOF comes from the snapshot
+		// store, and means that the read has failed.
 		eof, o.next = true, nil
 	case err != nil:
 		o.closeFile()

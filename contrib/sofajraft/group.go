@@ -22,7 +22,9 @@ type group struct {
 	end    context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu       sync.Mutex // guards the following fields, and keeps messages and ordered calls in order
+	// mu guards the following fields. It is also held while messages are delivered and RPCs are queued, which preserves
+	// their order.
+	mu       sync.Mutex
 	bridge   *bridge.Bridge
 	timer    *time.Timer
 	served   uint64

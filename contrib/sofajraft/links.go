@@ -52,7 +52,7 @@ func (l *links) close() {
 	}
 }
 
-// to returns the link to an address.
+// to returns the link (the connection and its send queue) for the peer at addr, and creates it on first use.
 func (l *links) to(addr string) *link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +66,8 @@ func (l *links) to(addr string) *link {
 	return k
 }
 
-// queuedCalls limits the ordered calls that are queued for one member. Further calls fail.
+// queuedCalls is the capacity of each peer's queue for RPCs that must be sent in order. While the queue is full,
+// further RPCs of that kind fail.
 const queuedCalls = 256
 
 // link is the connection to one member. sofa-jraft handles the requests on one connection in the order in which they
@@ -147,7 +148,8 @@ func (l *link) reset(conn *grpc.ClientConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil && (conn == nil || l.conn == conn) {
-		_ = l.conn.Close() // calls in progress on it fail
+		// Closing the connection makes all RPCs that are in flight on it fail.
+		_ = l.conn.Close()
 		l.conn = nil
 	}
 }
@@ -163,15 +165,18 @@ func (l *link) begin(x *exchange) (err error) {
 	return x.stream.SendMsg(&x.request)
 }
 
-// finish waits for the answer and reports it.
+// finish waits for the response to the RPC x, and passes it to the callback x.returned. It passes nil if the RPC has
+// failed.
 func (l *link) finish(x *exchange, err error) {
 	defer x.done()
 	r, err := l.receive(x, err)
 	if err != nil {
 		if x.ordered && status.Code(err) == codes.DeadlineExceeded && l.answeredRecently() {
-			// The peer answers other calls, but this AppendEntries has timed out. Reconnect, because once sofa-jraft
-			// has failed on an entry, it answers no further entries on that connection. Avoid reconnecting in other
-			// cases: sofa-jraft 1.4.0 stops receiving for 15 s if a connection closes while it is handling entries.
+			// This AppendEntries has timed out although the peer answers other RPCs. sofa-jraft behaves like that after
+			// it has failed to handle an entry, and only a new connection helps.
+			//
+			// Don't reconnect after other errors: sofa-jraft 1.4.0 stops receiving for 15 s if a connection closes
+			// while it is handling entries.
 			l.reset(x.conn)
 		}
 		l.warn(x, err)

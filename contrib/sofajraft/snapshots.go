@@ -14,11 +14,11 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// uriPrefix begins the URI of a snapshot: remote://host:port/reader.
+// uriPrefix is the scheme of the URI from which a follower downloads a snapshot: remote://host:port/id.
 const uriPrefix = "remote://"
 
-// fetch copies a Java leader's snapshot into the depot. It uses a temporary connection, because any client can claim
-// to be the leader and name an arbitrary address.
+// fetch downloads a Java leader's snapshot into the local staging store. The connection is closed afterwards instead of
+// being cached, because its address comes from the request, and any client could send arbitrary addresses.
 func (g *group) fetch(ctx context.Context, f bridge.Fetch) {
 	meta := f.Meta
 	addr, id, ok := strings.Cut(strings.TrimPrefix(f.URI, uriPrefix), "/")
@@ -62,9 +62,11 @@ func (l *link) readFile(
 	return nil, false, err
 }
 
-// offer sends InstallSnapshot to a Java follower, and returns the follower's response once it has installed the
-// snapshot, or nil if the call fails. If the local member can't provide the snapshot, offer returns a negative
-// response, which makes the member take another snapshot.
+// offer sends InstallSnapshot to a Java follower, and lets the follower download the snapshot. It returns the
+// follower's response, or nil if the RPC fails.
+//
+// If the local snapshot can't be read, offer fabricates a failure response, which makes the local member take a new
+// snapshot.
 func (g *group) offer(c *bridge.Call) wire.Message {
 	ctx, cancel := context.WithTimeout(g.life, c.Timeout)
 	defer cancel()

@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// maxMessageBytes limits the size of a message. sofa-jraft rejects messages above 4 MiB. Members measure entries in
-// this library's encoding, which is never shorter than that of sofa-jraft.
+// maxMessageBytes keeps messages below 4 MiB, the most that sofa-jraft accepts. The limit is applied before a message
+// is translated. That is safe, because entries never grow when they are converted to sofa-jraft's encoding.
 const maxMessageBytes = 4<<20 - 4096
 
 // Options configure [Listen].
@@ -32,8 +32,8 @@ type Options struct {
 	ElectionTimeout time.Duration
 	// Bind is the address to listen on, if it differs from the address at which other members reach this process.
 	Bind string
-	// Logger receives messages that can't be translated, and failures to send a snapshot.
-	// docs/MIGRATION.md explains them. Default: [slog.Default].
+	// Logger is used to report Raft messages that can't be translated, and snapshots that can't be sent.
+	// docs/MIGRATION.md explains these log lines. The default is [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -46,7 +46,8 @@ type Transport struct {
 	id     raft.PeerID
 	server *grpc.Server
 	links  links
-	wg     sync.WaitGroup // goroutines of groups and links
+	// wg tracks the transport's background goroutines.
+	wg sync.WaitGroup
 
 	mu     sync.Mutex
 	groups map[raft.GroupID]*group

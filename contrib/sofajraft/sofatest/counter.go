@@ -56,7 +56,7 @@ func Command(delta, client, sequence int64) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(sequence))
 }
 
-// State returns the state.
+// State returns a summary of the counter's current state, for comparing members.
 func (c *Counter) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +102,8 @@ func (c *Counter) Snapshot() (fsm.Saver, error) {
 // saver is the content of the snapshot's only file.
 type saver []byte
 
-// Save writes a file, as the Java member does. Snapshots of sofa-jraft have only files, and no stream.
+// Save adds the counter to the snapshot as a named file, as the Java version does. It can't use w.Write, because a
+// sofa-jraft snapshot consists only of files.
 func (s saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	dir, err := os.MkdirTemp("", "counter-*")
 	if err != nil {

@@ -25,8 +25,9 @@ import (
 // memberVariable is set in the environment of a process that is a member.
 const memberVariable = "SOFATEST_MEMBER"
 
-// Main runs a member of this library if [Start] started this process as one. It then returns ran as true, and the
-// process must exit with the returned code. Otherwise it does nothing. Call it first in main, or in TestMain.
+// Main is the entry point for the child processes in which [Start] runs Go members. Call it first in main, or in
+// TestMain. In such a child process it runs the member, and returns true and the code with which the process must exit.
+// In any other process it returns false at once.
 func Main() (code int, ran bool) {
 	if os.Getenv(memberVariable) == "" {
 		return 0, false
@@ -108,7 +109,8 @@ func run(port, dir string, more []string) (err error) {
 	return errors.Join(p.n.Stop(ctx), t.Close())
 }
 
-// listen returns a sofajraft transport or, if ours is true, a grpctransport for a group of only Go members.
+// listen returns a transport that speaks sofa-jraft's protocol. If the flag "ours" is set, it returns this library's
+// native gRPC transport instead, for a group without Java members.
 func listen(
 	addr, dir string, timeout time.Duration, ours bool, logger *slog.Logger,
 ) (transport.Transport, error) {
@@ -148,7 +150,8 @@ func (p *peer) do(op, arg, more string) {
 		_, err = p.n.NewSession(ctx)
 	case "snapshot":
 		_, err = p.n.Snapshot(ctx)
-	// This command fails unless the group is healthy, and can lose exactly n more voters. The Java member lacks it.
+	// "health n" fails unless the group is healthy, and can tolerate the loss of exactly n more voters. Only Go members
+	// support this command.
 	case "health":
 		if h := p.n.Health(); !h.OK() || int64(h.Spare) != n {
 			err = fmt.Errorf("%+v", h)
@@ -192,7 +195,9 @@ func (p *peer) load(n int64) int64 {
 	var wg sync.WaitGroup
 	var failed atomic.Int64
 	room := make(chan struct{}, 256)
-	client := p.client + 1 // use another client id, to keep these sequence numbers apart from those of "add"
+	// The counter deduplicates commands by client and sequence number. Use a separate client ID, so that this load
+	// can't make a concurrent "add" command look like a duplicate.
+	client := p.client + 1
 	for range n {
 		room <- struct{}{}
 		wg.Add(1)

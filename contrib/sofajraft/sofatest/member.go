@@ -129,7 +129,8 @@ func (m *Member) listen(stdout io.Reader) {
 	close(m.ended)
 }
 
-// Await returns the next event for which fits returns true, and skips the events before it. It waits for at most d.
+// Await waits up to d for the member to print an event that satisfies the predicate, and returns that event. Earlier
+// events are discarded.
 func (m *Member) Await(d time.Duration, fits func(Event) bool) (Event, error) {
 	timeout := time.After(d)
 	for {

@@ -71,7 +71,9 @@ func (b *Bridge) ask(addr string, m *raft.Message) {
 	case *message.InstallSnapshot:
 		b.askInstall(c, body)
 	case *message.TimeoutNow:
-		c.returned = func(wire.Message) {} // the response is not needed: the follower's RequestVote shows the effect
+		// Ignore the response to TimeoutNow. If the follower starts an election, the leader learns that from its
+		// RequestVote.
+		c.returned = func(wire.Message) {}
 		b.call(c, Call{Method: wire.TimeoutNow, Timeout: callTime, Request: &wire.TimeoutNowRequest{
 			Group: string(b.o.Member.Group), Server: b.self, Peer: c.peer, Term: int64(c.term),
 		}})
@@ -98,10 +100,10 @@ func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 
 // askVote sends a vote or pre-vote request to a peer.
 //
-// In this library, the target of a leadership transfer starts with a pre-vote, only to check that it can reach the
-// voters. A sofa-jraft voter rejects that pre-vote because it still has a leader, but would grant the real vote. So
-// during a transfer, askVote treats a rejected pre-vote as granted, provided that the voter's term is lower than the
-// request's.
+// Leadership transfers need a workaround. In this library, the new leader starts with a pre-vote, only to check that it
+// can reach the voters. A sofa-jraft voter rejects the pre-vote because it still has a leader, although it would grant
+// the real vote. So askVote reports such a rejection as a granted pre-vote, unless the voter has already reached the
+// requested term.
 func (b *Bridge) askVote(c *call, v *message.RequestVote) {
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.RequestVoteResponse)

@@ -39,7 +39,8 @@ type Call struct {
 
 // Answer is the response to a call of another member.
 type Answer struct {
-	ID       uint64 // as given to [Bridge.Serve]
+	// ID is the ID with which the request was passed to [Bridge.Serve].
+	ID       uint64
 	Response wire.Message
 }
 
@@ -59,23 +60,26 @@ type Output struct {
 	Problems []error // errors about messages that could not be translated, and were dropped
 }
 
-// Bridge translates for one member. It is not safe for concurrent use.
+// Bridge translates between the messages of one local member and the RPCs of sofa-jraft. It is not safe for concurrent
+// use.
 type Bridge struct {
 	o    Options
 	self string // this member, in sofa-jraft's notation
 	now  time.Duration
 	term raft.Term // the highest term seen in this member's messages
 
-	// leadTerm is the latest term with a known leader, and leader is that leader. received is the index of the last
-	// entry from that leader that was passed on to this member.
+	// leadTerm is the latest term whose leader is known.
 	leadTerm raft.Term
-	leader   raft.PeerID
+	// leader is the leader of leadTerm.
+	leader raft.PeerID
+	// received is the index of the last entry from the current leader that was delivered to the local member.
 	received raft.Index
-	// synced is true once an AppendEntries from the current leader, other than a heartbeat, has been delivered to the
-	// local member. Until then, Bridge.received is meaningless.
+	// synced is true once the local member has been given an AppendEntries from the current leader, not counting
+	// heartbeats. Only from then on can the bridge detect requests that arrive out of order.
 	synced bool
 
-	number uint64 // the number of the last call, in either direction
+	// number is the last sequence number that was assigned to an incoming or outgoing RPC.
+	number uint64
 	served []*incomingCall
 	calls  map[uint64]*call
 	peers  map[raft.PeerID]*peer
@@ -115,11 +119,12 @@ func (b *Bridge) nextNumber() uint64 {
 	return b.number
 }
 
-// Send translates a message from this member, either into responses to open calls or into a new call. It drops
-// messages that have no equivalent in sofa-jraft.
+// Send translates an outgoing message of the local member. A reply answers the incoming RPCs that are waiting for it,
+// and a request becomes a new outgoing RPC. Messages that have no equivalent in sofa-jraft are dropped.
 func (b *Bridge) Send(now time.Duration, addr string, m *raft.Message) {
 	b.now = now
-	// A pre-vote carries the next term, which the member has not entered yet.
+	// Learn the local member's current term from its message. Skip pre-vote requests, which carry a term that the
+	// member has not entered yet.
 	if v, ok := m.Body.(*message.RequestVote); !ok || !v.Pre {
 		b.noteTerm(m.Term)
 	}
@@ -139,8 +144,8 @@ func (b *Bridge) Send(now time.Duration, addr string, m *raft.Message) {
 	}
 }
 
-// Tick handles the open calls whose deadlines have passed. It must be called at [Bridge.Deadline], and may be called
-// at any time.
+// Tick handles the timeouts of incoming RPCs that have not been answered yet. It must be called at the time that
+// [Bridge.Deadline] returns. Additional calls are harmless.
 func (b *Bridge) Tick(now time.Duration) {
 	b.now = now
 	for _, s := range b.served {

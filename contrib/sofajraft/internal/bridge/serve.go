@@ -18,7 +18,7 @@ const reorderTimeout = 100 * time.Millisecond
 // s.
 const replyTimeout = 4 * time.Second
 
-// incomingCall is an incoming call from another member that has not been answered yet.
+// incomingCall is an RPC from a peer that is waiting for the local member's answer.
 type incomingCall struct {
 	id   uint64
 	from raft.Peer
@@ -26,7 +26,8 @@ type incomingCall struct {
 	// number identifies this call in the message that is delivered to the local member. The member echoes it, so that
 	// the reply can be matched to the call.
 	number uint64
-	// respond builds a response of the right type for this call, with only these fields set.
+	// respond builds the response message that matches this RPC's type, from a term, a success flag and an optional
+	// error.
 	respond  func(term raft.Term, ok bool, e *wire.Error) wire.Message
 	answered bool
 
@@ -37,9 +38,10 @@ type incomingCall struct {
 	kind kind
 	pre  bool // the call asks for a pre-vote
 	// prev is the prevLogIndex of an AppendEntries call.
-	prev      raft.Index
-	last      raft.Index // the index of the call's last entry, or prev if it has none
-	overtakes bool       // the request arrived out of order, and waits for its predecessor
+	prev raft.Index
+	// last is the index of the last entry in an AppendEntries request, or its prevLogIndex if it has no entries.
+	last      raft.Index
+	overtakes bool // the request arrived out of order, and waits for its predecessor
 	// rejected is nil unless this call is a heartbeat that has failed the local log consistency check. It then points
 	// to the highest index at which the local log may match the leader's.
 	rejected *int64
@@ -53,7 +55,8 @@ type kind uint8
 const (
 	other kind = iota
 	vote
-	// entries is an AppendEntries call that is not a heartbeat. It carries entries, or probes where the logs match.
+	// entries stands for any AppendEntries RPC other than a heartbeat. That includes the empty requests with which a
+	// leader probes a follower's log.
 	entries
 	heartbeat
 	install
@@ -77,7 +80,8 @@ func (b *Bridge) Cancel(id uint64) {
 	b.served = slices.DeleteFunc(b.served, func(s *incomingCall) bool { return s.id == id })
 }
 
-// noteTerm records this member's term, and rejects the open calls of leaders from earlier terms.
+// noteTerm records the local member's current term. If the term has advanced, it rejects the unanswered AppendEntries
+// and InstallSnapshot RPCs from older terms.
 func (b *Bridge) noteTerm(term raft.Term) {
 	if term <= b.term {
 		return
@@ -149,9 +153,11 @@ func (s *incomingCall) identify(server string, term int64) (err error) {
 	return err
 }
 
-// serveVote delivers a vote request to the local member. While that member has a leader, it grants only votes that are
-// flagged as part of a leadership transfer. sofa-jraft has no such flag, and grants votes whether or not there is a
-// leader. So serveVote sets the flag on every request except pre-votes.
+// serveVote delivers a vote request to the local member.
+//
+// A sofa-jraft candidate expects to get votes even from voters that still have a leader. The local member grants such a
+// vote only if the request has the leadership transfer flag, which sofa-jraft lacks. So serveVote sets that flag on
+// every request except pre-votes.
 func (b *Bridge) serveVote(s *incomingCall, r *wire.RequestVoteRequest) error {
 	last, err := wire.ParseLogID(r.LastLogTerm, r.LastLogIndex)
 	if err == nil {
@@ -161,7 +167,8 @@ func (b *Bridge) serveVote(s *incomingCall, r *wire.RequestVoteRequest) error {
 		return err
 	}
 	s.kind, s.pre = vote, r.PreVote
-	s.until = b.now + b.o.ElectionTimeout/3 // a short deadline, because this member may ignore the request
+	// The local member may ignore a vote request, but the RPC needs a response. So deny the vote after a short timeout.
+	s.until = b.now + b.o.ElectionTimeout/3
 	s.due = func(b *Bridge) { b.answer(s, s.respond(b.term, false, nil)) }
 	b.deliver(s.from.ID, s.term, &message.RequestVote{
 		Pre: r.PreVote, Transfer: !r.PreVote, Last: last, Addr: s.from.Addr,
@@ -178,19 +185,19 @@ func (b *Bridge) answerVote(m *raft.Message, r *message.RequestVoteReply) {
 	b.dropAnswered()
 }
 
-// These limits keep a faulty peer from making the term overflow. Beyond the term enoughTerms, one call can raise the
-// term by at most maxTermStep. Package core uses the same values.
+// These limits keep a faulty peer from making the term overflow. A leader's RPC is rejected if its term exceeds
+// max(current term, enoughTerms) + maxTermStep. Package core uses the same values.
 const (
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
-// acceptLeader records the sender of s as the leader of its term. If the sender can't be that leader, it rejects the
-// call and returns false.
+// acceptLeader records the sender of s as the leader of s.term. If that term is stale, implausibly high, or already has
+// another leader, acceptLeader rejects the RPC and returns false.
 //
-// Two members may believe that they lead the same term, because sofa-jraft 1.4.0 asks for votes before its own vote is
-// durable, and may forget that vote in a crash. This member must not see the second leader. The rejection carries a
-// higher term, to end the disputed term. A member of sofa-jraft responds in the same way.
+// A term can have two leaders because sofa-jraft 1.4.0 asks for votes before its own vote is durable, and may forget
+// that vote in a crash. The local member must never see the second leader. Like sofa-jraft itself, acceptLeader answers
+// that leader with a higher term, which forces a new election.
 func (b *Bridge) acceptLeader(s *incomingCall) bool {
 	switch latest := max(b.term, b.leadTerm); {
 	case s.term > max(latest, enoughTerms)+maxTermStep:
@@ -251,15 +258,16 @@ func (b *Bridge) serveAppend(s *incomingCall, r *wire.AppendEntriesRequest) erro
 	return nil
 }
 
-// probe returns the tag for the Probe field of this call's AppendEntries message. If the local member rejects the
-// message, it echoes the tag, so that the rejection can be matched to the call.
+// probe returns a nonzero ID for this RPC, which is passed to the local member in AppendEntries.Probe. The member
+// copies the ID into a rejection, so that the bridge knows which RPC was rejected.
 func (s *incomingCall) probe() uint32 { return uint32(s.number) | 1<<31 }
 
 // passAppend delivers a request to this member, and then any out-of-order requests that were waiting for it.
 func (b *Bridge) passAppend(s *incomingCall, body *message.AppendEntries) {
 	if s.kind == heartbeat {
-		// Translate sofa-jraft's heartbeat into two messages. An empty AppendEntries carries the commit index. A
-		// Heartbeat makes the local member reply at once, without waiting for its disk.
+		// Deliver sofa-jraft's heartbeat to the local member as two messages. The first is an empty AppendEntries,
+		// which carries the commit index. The second is a Heartbeat, which the member answers without waiting for its
+		// disk.
 		b.deliver(s.from.ID, s.term, body)
 		b.deliver(s.from.ID, s.term, &message.Heartbeat{Round: s.number, Addr: s.from.Addr})
 		b.repeatInstalls(s.from.ID, s.term)
@@ -300,10 +308,11 @@ func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 	b.dropAnswered()
 }
 
-// passRest delivers the AppendEntries call s to the local member again, without the entries up to index match.
+// passRest removes the entries up to the given index from an AppendEntries request, and delivers the rest to the local
+// member again.
 //
-// If a request begins in the compacted part of the member's log, the member ignores its entries, and asks the leader to
-// continue after match. A Java leader would just repeat the same request, so the bridge trims the request itself.
+// The member ignores a request that begins in the compacted part of its log, and replies with the index after which to
+// resume. A Java leader would just resend the same request, so the bridge has to trim it.
 func (b *Bridge) passRest(s *incomingCall, match raft.Index) {
 	n := match - s.prev
 	rest := *s.body
@@ -329,8 +338,9 @@ func (b *Bridge) answerHeartbeat(m *raft.Message, r *message.HeartbeatReply) {
 	b.dropAnswered()
 }
 
-// serveTimeoutNow passes the request to this member. The response carries the leader's own term, so that the leader
-// does not step down yet. This member first checks with a pre-vote that it would win the election.
+// serveTimeoutNow delivers a TimeoutNow request to the local member, and answers it at once. The response has the
+// unchanged term, because a higher term would make the leader step down. The leader should stay until the member's
+// pre-vote has shown that it can win.
 func (b *Bridge) serveTimeoutNow(s *incomingCall, r *wire.TimeoutNowRequest) error {
 	if err := s.identify(r.Server, r.Term); err != nil {
 		return err

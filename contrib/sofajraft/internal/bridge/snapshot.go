@@ -9,9 +9,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A sofa-jraft leader announces a snapshot with one call, which is answered once the follower has installed it. A
-// leader of this library repeats the announcement with each heartbeat, and gets progress reports. So the bridge first
-// fetches the snapshot, and then announces it to this member with each of the leader's heartbeats.
+// The two libraries install snapshots differently. A sofa-jraft leader sends a single InstallSnapshot RPC, which is
+// answered when the installation is complete. A member of this library expects InstallSnapshot to be repeated with each
+// heartbeat, and replies with its progress. So the bridge first downloads the snapshot, and then generates an
+// InstallSnapshot message for each heartbeat of the Java leader.
 
 const never = time.Duration(math.MaxInt64)
 
@@ -54,8 +55,9 @@ func (b *Bridge) Fetched(now time.Duration, id uint64, meta raft.SnapshotMeta, e
 	b.dropAnswered()
 }
 
-// repeatInstalls announces the leader's snapshot to this member, once it has been fetched. It is called for each
-// heartbeat of that leader, and not on a timer, so that a dead leader does not appear alive.
+// repeatInstalls delivers an InstallSnapshot message to the local member, if a snapshot from this leader has been
+// downloaded and awaits installation. The leader's heartbeats trigger it. A timer would keep generating messages after
+// the leader has died, and make the leader appear alive.
 func (b *Bridge) repeatInstalls(leader raft.PeerID, term raft.Term) {
 	for _, s := range b.served {
 		if s.kind == install && s.from.ID == leader && s.term == term && s.snapshot.Last.Index > 0 {
@@ -83,8 +85,8 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 		})
 		return
 	}
-	// Report a failed installation only when the leader repeats its request. An immediate report would cause a busy
-	// loop with a follower that always fails.
+	// The follower's previous attempt to install this snapshot has failed. Report that only now, when the leader asks
+	// again. Reporting it immediately would cause a tight retry loop if the follower always fails.
 	if p.failed == last {
 		p.failed = raft.LogID{}
 		b.deliver(c.to, c.term, &message.InstallSnapshotReply{

@@ -11,11 +11,12 @@ import (
 // ErrMalformed is wrapped by the errors of [Decode].
 var ErrMalformed = errors.New("malformed message of sofa-jraft")
 
-// Message is a protobuf message of sofa-jraft. Its method fields visits all fields in wire order, and is used for
-// both encoding and decoding.
+// Message is a protobuf message of sofa-jraft. Its only method passes each field to the coder in wire order, and serves
+// for both encoding and decoding.
 type Message interface{ fields(c *coder) }
 
-// coder encodes all fields of a message or, if decodes is set, stores the one field that was just parsed.
+// coder is a visitor for the fields of a [Message]. When encoding, it appends every field to its output. When decoding,
+// it carries one parsed value, and stores it in the field with the matching number.
 type coder struct {
 	decodes bool
 	out     []byte
@@ -26,7 +27,8 @@ type coder struct {
 	bytes  []byte
 	err    error
 
-	required, seen uint64 // bit sets of field numbers
+	// Bit n of these masks says whether protobuf field n is required, and whether it was seen in the input.
+	required, seen uint64
 }
 
 // Encode returns the proto2 encoding of m. It includes all required fields, even those that are zero.
@@ -62,7 +64,9 @@ func Decode(b []byte, m Message) error {
 			return fmt.Errorf("%w: %T: field %d: %w", ErrMalformed, m, number, c.err)
 		}
 	}
-	if c.number = 0; c.required == 0 { // no field was parsed, so visit the fields once to learn which are required
+	// The required fields are normally recorded as a side effect of decoding. If the input was empty, that has not
+	// happened, so visit the message's fields once now.
+	if c.number = 0; c.required == 0 {
 		m.fields(&c)
 	}
 	if lacks := c.required &^ c.seen; lacks != 0 {

@@ -5,7 +5,7 @@ import "google.golang.org/protobuf/encoding/protowire"
 // Code is the code of an [Error], as in com.alipay.sofa.jraft.error.RaftError.
 type Code int32
 
-// The codes that are used here.
+// These are the error codes of sofa-jraft that this module uses.
 const (
 	OK        Code = 0
 	Exception Code = -1
@@ -100,7 +100,8 @@ type InstallSnapshotRequest struct {
 	Group, Server, Peer string
 	Term                int64
 	Meta                SnapshotMeta
-	URI                 string // remote://host:port/reader
+	// URI is where the follower downloads the snapshot. It has the form remote://host:port/id.
+	URI string
 }
 
 // SnapshotMeta describes a snapshot.
@@ -125,7 +126,7 @@ type GetFileResponse struct {
 	Error *Error
 }
 
-// TableName is the name of the file that is a [SnapshotTable].
+// TableName is the special file name that a follower requests to get the list of a snapshot's files, a [SnapshotTable].
 const TableName = "__raft_snapshot_meta"
 
 // SnapshotTable lists the files of a snapshot.

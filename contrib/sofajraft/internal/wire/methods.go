@@ -12,7 +12,7 @@ const (
 	pathEnd      = "/_call"
 )
 
-// Method is a call: its path, and its request and response.
+// Method describes an RPC of sofa-jraft: its gRPC path, and the types of its request and response.
 type Method struct {
 	Path     string
 	request  reflect.Type

@@ -152,7 +152,8 @@ func ParseMeta(m *SnapshotMeta) (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, err
 	}
 	last, err := ParseLogID(m.LastTerm, m.LastIndex)
-	c.Index = last.Index // sofa-jraft does not send the index of the configuration
+	// sofa-jraft does not send the log index of the configuration, so use the snapshot's last index instead.
+	c.Index = last.Index
 	return raft.SnapshotMeta{Last: last, State: last.Index, Configuration: c}, err
 }
 
