@@ -52,7 +52,8 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 type chaos struct {
 	*Group
 	rng *rand.Rand
-	// repeated are the commands to choose from, unless the test uses WithCommands.
+	// repeated contains commands from earlier in the test. Chaos submits them again at random, unless the test provides
+	// a generator with WithCommands.
 	repeated [][]byte
 	// pending counts the commands and admin requests that are in flight.
 	pending sync.WaitGroup
@@ -76,12 +77,13 @@ func (c *chaos) submit(m *member, cmd []byte) {
 		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
 		return
 	}
-	// Use the blocking Apply in a goroutine, because Submit would skip the dry run that typed.Atomic does before
-	// proposing a command.
+	// An application with the option typed.Atomic dry-runs a command before proposing it. The asynchronous Node.Submit
+	// would skip that step, so call the blocking Node.Apply in a goroutine.
 	c.pending.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_, _ = n.Apply(ctx, cmd) // the member may crash
+		// Errors are expected, because Chaos may crash the member at any time.
+		_, _ = n.Apply(ctx, cmd)
 	})
 }
 
@@ -131,7 +133,8 @@ func (c *chaos) ask(m *member, snapshot bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if snapshot {
-			_, _ = n.Snapshot(ctx) // the member may crash
+			// Errors are expected, because Chaos may crash the member at any time.
+			_, _ = n.Snapshot(ctx)
 		} else {
 			_, _ = n.TransferLeadership(ctx, "")
 		}

@@ -63,7 +63,7 @@ func (c *content) AddFile(name, path string) (err error) {
 	return err
 }
 
-// String returns the stream and all files as one string, so that snapshots can be compared.
+// String returns all data of the snapshot, including attached files, as one string. It is used to compare snapshots.
 func (c *content) String() string {
 	var b strings.Builder
 	b.Write(c.stream)

@@ -47,8 +47,9 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 	return ""
 }
 
-// pinDigest captures the current state of m, and returns a function that writes its digest. The function returns nil
-// after an error. Such an error is no mistake: Node.Verify only leaves that member out of its comparison.
+// pinDigest captures the current state of m, and returns a function that later computes the digest of that state. The
+// function returns nil if the state machine reports an error. That does not fail the test, because Node.Verify
+// tolerates such errors too, by skipping the member.
 func pinDigest(m fsm.StateMachine) func() *content {
 	s, err := m.(fsm.Digester).Digest()
 	return func() *content {

@@ -32,18 +32,19 @@ type Group struct {
 	journal journal
 	queries queries
 	panics  refusedPanics
-	// delayed is the check that the last SameState has prepared for the end of the test. It may be nil.
+	// delayed replays the log when the test ends, after decades of virtual time, to detect a dependence on the clock.
+	// SameState sets it. It may be nil.
 	delayed    *delayedReplay
 	canSetZone bool
 	// applied are the commands that the test has passed to Apply.
 	applied [][]byte
 	// replay is appended to failure messages, and says how to repeat the last call of Chaos.
 	replay string
-	// checked is the number of events that SameState has checked.
+	// checked is how many log entries had been applied at the last call of SameState.
 	checked int
 	// empty is the state of a new state machine, captured before any member started.
 	empty string
-	// noted are the notes that were already reported, so that none is reported twice.
+	// noted contains the warnings that this test has already logged, so that none is logged twice.
 	noted notes
 }
 
@@ -92,9 +93,9 @@ func WithState(f func(machine fsm.StateMachine) any) Option {
 // order, and keeps its own state, for example in the variables of a closure.
 type Model func(e raft.Entry, result any) error
 
-// WithModel checks all results with a model: usually the simplest code that does the same as the
-// state machine, or an older version of it. The function is called often, and returns a new model
-// each time.
+// WithModel checks the result of every command against a reference model. The model is usually the simplest code that
+// behaves like the state machine, or an older version of the state machine. f may be called many times, and must return
+// a new model each time.
 //
 // The library guarantees that each command takes effect between its call and its return, in log order. So if the model
 // accepts the results in that order, they are linearizable.
@@ -139,8 +140,8 @@ func inBubble(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // synctest.Wait panics outside a bubble
 	synctest.Wait()
 	yes = true
-	// t.Deadline panics if t belongs to a bubble, and then the result stays true. Reject a t from outside the bubble,
-	// because its cleanup would stop the members only after the bubble has ended.
+	// Check that t was created by synctest.Test. The cleanup of an outer t would stop the members too late, after the
+	// bubble has ended. For the inner t, Deadline panics; the panic is recovered above, and the function returns true.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		_, outside := t.Deadline()
 		yes = !outside
@@ -155,8 +156,8 @@ func (g *Group) Node(id raft.PeerID) *node.Node {
 	return g.member(id).node
 }
 
-// Machine returns a member's state machine, and a new one after a restart. It may be read without a
-// lock after [Group.SameState], until another command is applied.
+// Machine returns a member's current state machine. A restart replaces the state machine, so call Machine again
+// afterwards. After [Group.SameState], the state machine may be read without a lock until another command is applied.
 func (g *Group) Machine(id raft.PeerID) fsm.StateMachine {
 	g.t.Helper()
 	return g.member(id).observer.machine
@@ -250,7 +251,8 @@ func (g *Group) describe() string {
 		s := m.node.Status()
 		fmt.Fprintf(&b, "is %v in term %d and has applied entry %d", s.Role, s.Term, s.Applied)
 		if s.Fault != nil {
-			cause, _, _ := strings.Cut(s.Fault.Error(), "\n") // without the stack of a panic
+			// Keep only the first line of the error, because a stack trace may follow.
+			cause, _, _ := strings.Cut(s.Fault.Error(), "\n")
 			fmt.Fprintf(&b, "; it has failed: %s", cause)
 		}
 		if c := m.observer.call.Load(); c != nil && time.Since(c.begun) > time.Second {
@@ -289,8 +291,8 @@ func (g *Group) stop() {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 	if left := leftBehind(); left != "" {
-		// Only log, because a cleanup that was registered before New may still stop the goroutines. If no cleanup does,
-		// the test fails, and go test prints this line.
+		// Don't fail the test for leftover goroutines, because a cleanup function that runs later may still stop them.
+		// If none does, synctest fails the test, and this log line explains why.
 		g.t.Log("rafttest: all members have stopped, but other goroutines are still there. If this " +
 			"test ends with \"deadlock: main bubble goroutine has exited\", it is because of them. Stop " +
 			"those of a state machine in its method Close, and others before the test returns:" + left)
@@ -311,7 +313,8 @@ func leftBehind() string {
 	places := ""
 	for _, stack := range all[1:] {
 		if strings.Contains(stack, "synctest bubble "+bubble+"]") &&
-			!strings.Contains(stack, "\ntesting/synctest.") { // the test itself
+			// Skip the goroutines of synctest itself, which run the test.
+			!strings.Contains(stack, "\ntesting/synctest.") {
 			_, place, _ := strings.Cut(stack, "\ncreated by ")
 			places += "\n  created by " + strings.ReplaceAll(place, "\n", "\n  ")
 		}

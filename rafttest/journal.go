@@ -12,16 +12,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// journal is the committed log, as the state machines of all members have seen it. Members that
-// restart or lag behind see entries later, or never if they are part of a snapshot.
+// journal reconstructs the committed log from the entries that the members' state machines apply. It combines all
+// members, because a member that installs a snapshot never sees the entries that the snapshot covers.
 type journal struct {
 	mu     sync.Mutex
 	events map[raft.Index]event
 	// mismatch describes the first difference between members. It is empty if there is none.
 	mismatch string
-	// sessions has the IDs of the session entries that any member has written to its log.
+	// sessions contains the IDs of the log entries that belong to a client session.
 	sessions map[raft.LogID]bool
-	// backup is true once a backup was restored. The state then no longer follows from the events.
+	// backup is true once the group has restored a backup. From then on, replaying the log no longer reproduces the
+	// members' state.
 	backup bool
 }
 
@@ -31,10 +32,10 @@ type event struct {
 	configuration raft.Configuration
 	// by is the first member that applied the entry.
 	by raft.PeerID
-	// result is the result of the command on that member, as formatted by resultText.
+	// result is the command's result, as text, on the first member that applied it.
 	result string
-	// restored is true if a snapshot that ends with this entry was restored. The checker then also tests a snapshot and
-	// a restore at this entry.
+	// restored is true if a snapshot that ends with this entry was restored. When the log is replayed to look for bugs,
+	// a snapshot is taken and restored at the same point.
 	restored bool
 	// inSession is true if the command was applied in a client session.
 	inSession bool
@@ -62,8 +63,8 @@ func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, resu
 	}
 }
 
-// compare describes how got, the result on member id, differs from the recorded result. It returns "" if they are
-// equal.
+// compare checks a member's result for this command against the result on the first member that applied it. It returns
+// a description of the difference, or "" if they are equal.
 func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
 	if e.result == got {
 		return ""
@@ -76,7 +77,8 @@ func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
 		commandText(m, e.Data), brief(e.result), e.by, brief(got), id, again)
 }
 
-// written records which of the written entries belong to sessions, because a state machine can't see that.
+// written is called for each write to a member's log. It records which entries belong to a client session, because that
+// is no longer visible when they reach the state machine.
 func (j *journal) written(batch []logmanager.Write) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -125,7 +127,8 @@ func (j *journal) add(e event) {
 	j.events[e.Index] = e
 }
 
-// log returns all events in log order. A configuration gets the term and the time of the command before it.
+// log returns all applied commands and configurations in log order. The term and time of a configuration entry are
+// unknown, so they are copied from the preceding command.
 func (j *journal) log() (all []event) {
 	var latest raft.Entry
 	for _, i := range slices.Sorted(maps.Keys(j.events)) {

@@ -5,23 +5,26 @@ import (
 	"time"
 )
 
-// delayedReplay finds state machines that read the clock only for distant deadlines, such as an expiry after a month.
-// It applies the log twice, decades apart. The time must not jump during the test, and with running members a virtual
-// year would take hours. So the check is prepared during the test, and runs after all members have stopped.
+// delayedReplay is a check for state machines that compare the clock with a distant deadline, such as an expiry after a
+// month. It replays the log twice, with decades of virtual time in between, and compares the results.
+//
+// It runs only after the test has ended and the members have stopped. A jump in time would disturb the test, and with
+// running members even one virtual year would take hours.
 type delayedReplay struct {
 	*checker
-	// soon and late are empty state machines. soon applies the log first, and late applies it after decades of virtual
-	// time.
+	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
 	soon, late *replayRun
 }
 
-// prepareDelayedReplay is called after the checker has found no mistake. The caller must call finish or close on the
-// result, which is nil if there is nothing to replay.
+// prepareDelayedReplay sets up a final check, which replays the log after decades of virtual time. Call it once all
+// other checks have passed. It returns nil if there is nothing to replay. Otherwise the caller must call the result's
+// finish or close method.
 func (c *checker) prepareDelayedReplay() *delayedReplay {
 	if c.backup || c.numApplied == 0 {
 		return nil
 	}
-	// Create the state machines now, because the resources that they need may be gone after the test.
+	// The replay runs after the test has ended, but its state machines are created now. By then, the test may have
+	// released resources that are needed to create them.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
 	return &delayedReplay{own, own.begin(), own.begin()}
@@ -33,8 +36,9 @@ func (l *delayedReplay) close() {
 	}
 }
 
-// finish runs the check, and returns the mistake or "". It skips the check if another goroutine is still in the
-// bubble, because that goroutine might keep running through the decades.
+// finish replays the log before and after advancing the virtual clock by decades. It returns a failure message if the
+// results differ, or else "". It does not advance the clock if other goroutines remain in the synctest bubble, because
+// they might keep running for all that time.
 func (l *delayedReplay) finish() string {
 	defer l.close()
 	if l == nil {
@@ -47,8 +51,9 @@ func (l *delayedReplay) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// Replay the log once before advancing the virtual clock. If the results already differ, the test has closed or
-	// changed something that the state machines use, so skip the check.
+	// As a control, replay the log before advancing the virtual clock. If that already gives new results, the test has
+	// closed or changed something that the state machines use. A later difference could not be blamed on the clock, so
+	// give up.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}
@@ -61,8 +66,8 @@ func (l *delayedReplay) finish() string {
 	return ""
 }
 
-// passDecades advances the virtual time by about 70 years. It returns early if timers keep starting goroutines, as a
-// time.AfterFunc that resets itself does.
+// passDecades advances the virtual time by about 70 years. It gives up early if a recurring timer, such as a
+// time.AfterFunc that resets itself, keeps starting goroutines. Firing that timer for decades would take too long.
 func passDecades() {
 	started := func() uint64 {
 		sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}

@@ -12,24 +12,27 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A typed.Map hands out copies and stores copies. This file finds the commands that change such a copy as if it were
-// the entry. The check keeps a shallow copy of each value that a command reads from a Map or stores in it. After the
-// command, it tests whether the shallow copy has changed. So it sees the changes that go through a pointer, slice or
-// map, and no others.
+// This file detects a common bug: a command modifies a value from a typed.Map, but forgets to store it with Set. The
+// change is lost, because a Map returns and stores copies.
+//
+// The check keeps a shallow copy of each value that a command reads from a Map or stores in it, and tests afterwards
+// whether that copy has changed. So it sees only changes that are made through a pointer, slice or map.
 
-// findLostChanges adds a note for each command that changes a value of a Map without storing it afterwards.
+// findLostChanges replays the log, and records a warning for each command that modifies a value from a typed.Map
+// without storing it afterwards.
 func (c *checker) findLostChanges() {
 	t := c.begin()
 	machine := t.machine.(typedMachine)
 	for i, e := range c.log {
 		seen := &mapAccesses{machine: machine, entries: map[entryID]*mapEntry{}, users: map[unsafe.Pointer][]*heldValue{}}
-		// Install the watcher before each command, because the previous command may have replaced a Map by the zero
-		// value.
+		// Hook into all typed.Maps of the state, to record their reads and writes. Repeat that for each command,
+		// because the previous command may have replaced a Map with a new one that has no hook.
 		machine.TypedWatchMaps(seen.record)
 		c.apply(t, i, i+1, 1)
 		machine.TypedWatchMaps(func(string, any, any, bool) {})
 		if e.Kind != raft.EntryCommand || machine.TypedRefused(t.values[i]) {
-			continue // a command that returns an error drops its changes on purpose
+			// Don't report unsaved changes of a command that has returned an error. It has dropped them on purpose.
+			continue
 		}
 		for _, held := range seen.held {
 			if !held.hasChanged(machine) {
@@ -49,12 +52,12 @@ func (c *checker) findLostChanges() {
 	}
 }
 
-// mapAccesses are the reads and writes of Maps in one command.
+// mapAccesses records the values that one command reads from, and writes to, the typed.Maps of the state.
 type mapAccesses struct {
 	machine typedMachine
 	entries map[entryID]*mapEntry
 	held    []*heldValue
-	// users lists, for each piece of memory, the values that refer to it.
+	// users maps the address behind a pointer, slice or map to the recorded typed.Map values that share it.
 	users map[unsafe.Pointer][]*heldValue
 }
 
@@ -63,23 +66,26 @@ type entryID struct {
 	key   any
 }
 
-// mapEntry is an entry of a Map that a command has used.
+// mapEntry tracks one key of a typed.Map that the current command has read or written.
 type mapEntry struct {
 	entryID
-	// stored is the value that the Map has now. It is nil once the key is deleted.
+	// stored is the value that the typed.Map currently has for this key. It is nil once the key is deleted.
 	stored  any
 	written bool
-	// held are the values that the command has read or stored since the entry was last written.
+	// held lists the copies of this key's value that the command may still modify. Each write to the key starts a new
+	// list.
 	held []*heldValue
 }
 
-// heldValue is a value that a command has read from a Map, or stored in it, and may still change.
+// heldValue tracks a value that a command has read from a typed.Map, or passed to it. The Map has its own copy, so
+// later changes to the value are lost unless it is stored again.
 type heldValue struct {
 	entry *mapEntry
-	// shallow and original are copies of the value. shallow shares its pointers, slices and maps with the command's
-	// value, and so sees later changes. original is a deep copy.
+	// These are a shallow and a deep copy of a value that a command has read from a typed.Map, or stored in it. If the
+	// command modifies the value through a pointer, slice or map, only the shallow copy changes.
 	shallow, original any
-	// settled says that a later write has stored the value, or has replaced its entry.
+	// settled is true once the command has stored this value in a typed.Map, or has overwritten its key. Changes to the
+	// value are then not reported as lost.
 	settled bool
 }
 
@@ -94,8 +100,8 @@ func (a *mapAccesses) record(field string, key, value any, write bool) {
 	if write {
 		settle(entry.held)
 		entry.held, entry.written = nil, true
-		// Every value that shares memory with the written value now counts as stored. The command may have read it
-		// under another key, or from another Map.
+		// The command may be storing data that it read under another key, or from another Map. Changes to that data are
+		// not lost, so stop tracking every value that shares memory with the one being written.
 		for p := range memory {
 			settle(a.users[p])
 			delete(a.users, p)
@@ -121,13 +127,14 @@ func settle(values []*heldValue) {
 	}
 }
 
-// hasChanged reports whether the value was modified and not stored since. It is a cheap filter before lostChange.
+// hasChanged reports whether the command has modified this copy of a typed.Map value without storing it. It is a cheap
+// test that runs before the full analysis in lostChange.
 func (h *heldValue) hasChanged(machine typedMachine) bool {
 	return !h.settled && !reflect.DeepEqual(h.shallow, h.original)
 }
 
-// lostChange describes a change of the value that has not reached the state, or returns "". The parameter result is
-// the command's result.
+// lostChange describes a change that the command made to this copy of a typed.Map value, but never stored. It returns
+// "" if there is none, or if the change only served to build the command's result.
 func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	current, err := machine.TypedStoredCopy(h.shallow)
 	if err != nil {
@@ -138,9 +145,9 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// Don't report a lost change if the command has modified its copy of a Map value only to build its result. Finding
-	// the change in the result is not proof of that, because a command that forgets Set often returns the value too. So
-	// also require that the command wrote the entry, or only removed or reordered data.
+	// A command may modify its copy of a Map value just to return it, which is no bug. But a command that forgets Set
+	// often returns the value too. So accept a change that appears in the result only if the command did write that
+	// key, or if the change merely removes or reorders data.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
@@ -154,8 +161,8 @@ var (
 	zeroLeaves = []string{"", `""`, "0", "0s", "false", "nil", text(time.Time{})}
 )
 
-// onlyHidesOrReorders reports whether the changes at the given field paths add no new data, but only clear fields, and
-// drop or move elements. Such changes are typical when a command filters or sorts a value in order to return it.
+// onlyHidesOrReorders reports whether a modification of a value only clears fields, or drops or moves list elements,
+// and adds no new data. That is typical of a command that filters or sorts a value in order to return it.
 func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	anyElement := func(path, leaf string) string { return listIndex.ReplaceAllString(path, "[]") + " = " + leaf }
 	present := map[string]bool{}
@@ -167,8 +174,9 @@ func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	})
 }
 
-// showsChange reports whether a command's result contains one of the changed fields of value. Both maps come from
-// [leaves], and map field paths to their text. If all changes are removals, any remaining field of value counts.
+// showsChange reports whether a command's result includes a field that the command has changed in a value. The result
+// and the value are given as maps from field path to text. If the command has only removed data, it is enough that the
+// result includes any field of the value.
 func showsChange(result map[string]string, changed []string, value map[string]string) bool {
 	lastStep := func(path string) string { return path[max(0, strings.LastIndexAny(path, ".[")):] }
 	shown := map[[2]string]bool{}
@@ -184,7 +192,8 @@ func showsChange(result map[string]string, changed []string, value map[string]st
 	return false
 }
 
-// sharesMemory reports whether the command has put a value, or a part of it, into an ordinary field of the state.
+// sharesMemory reports whether value and state have a pointer, slice or map in common. If so, the command has saved the
+// value in the state directly, outside any typed.Map.
 func sharesMemory(value, state any) bool {
 	inState := memoryOf(state)
 	for p := range memoryOf(value) {
@@ -198,7 +207,7 @@ func sharesMemory(value, state any) bool {
 // memory is a set of the addresses that pointers, slices and maps refer to.
 type memory map[unsafe.Pointer]bool
 
-// memoryOf returns the memory that can be reached from the value that pointer points to.
+// memoryOf returns the addresses of all pointers, slices and maps that are reachable from *pointer.
 func memoryOf(pointer any) memory {
 	all := memory{}
 	if pointer != nil {
@@ -231,8 +240,8 @@ func (all memory) add(v reflect.Value) {
 			}
 		}
 	case reflect.Struct:
-		// Skip time.Time, because all times of a zone share one Location. Skip Maps and Logs, which keep only encoded
-		// values.
+		// Don't descend into time.Time: unrelated times share a *Location, which would look like aliasing. Also skip
+		// typed.Map and typed.Log, which store only encoded copies of their values.
 		if v.Type() != reflect.TypeFor[time.Time]() && v.Type().PkgPath() != typedPackage {
 			for i := range v.NumField() {
 				all.add(v.Field(i))

@@ -22,7 +22,7 @@ const (
 	group   = raft.GroupID("default")
 )
 
-// member is a member of the test group. Its disk survives restarts.
+// member is one Raft server of the test group. It has a simulated disk, which is kept when the server restarts.
 type member struct {
 	group *Group
 	id    raft.PeerID
@@ -62,7 +62,8 @@ func (d disk) OpenRead(name string) (vfs.File, error) {
 	return f, err
 }
 
-// slowLog is a log store that delays each write, and reports the written entries to the journal.
+// slowLog wraps a member's log store. It delays each write to simulate a slow disk, and lets the test record the
+// written entries.
 type slowLog struct {
 	*logmanager.Segments
 	delay   *atomic.Int64

@@ -13,8 +13,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// firstMistake runs the checks in order, and returns the first mistake, or "". The order matters: when a check finds a
-// difference between two replays, it assumes that the earlier checks have ruled out their causes.
+// firstMistake runs all checks of the user's state machine, and returns the message of the first that fails, or "". The
+// order matters for the diagnosis. For example, differing results are blamed on the clock only after randomness has
+// been ruled out.
 func (c *checker) firstMistake() string {
 	if c.backup {
 		return c.sameMembers()
@@ -69,8 +70,8 @@ func (c *checker) sharesState(first *replayRun) string {
 	return leakedState(first.begun, c.begin().begun)
 }
 
-// beginsWithState detects state that the members have leaked. It compares two new state machines, one created before
-// the members started and one after they applied the log.
+// beginsWithState detects state that leaks into new state machines, for example through a global variable. It compares
+// two new state machines: one created before the members started, and one after they applied the log.
 func (c *checker) beginsWithState(first *replayRun) string { return leakedState(c.empty, first.begun) }
 
 func leakedState(before, now string) string {
@@ -97,7 +98,8 @@ func (c *checker) savesDifferently(first *replayRun) string {
 }
 
 func (c *checker) dependsOnChance(first *replayRun) string {
-	for range 3 { // no virtual time passes between these replays
+	// The virtual clock stands still during these replays, so a difference points to randomness and not to the time.
+	for range 3 {
 		if d := c.differ(first, c.replay(1), 0); d != "" {
 			return "the same log gives different results: " + d + "\nApply must depend only on the state " +
 				"and the entry: not on the order of a map (sort the keys), and not on random numbers (put " +
@@ -130,8 +132,9 @@ func (c *checker) dependsOnBatches(first *replayRun) string {
 	return ""
 }
 
-// snapshotPoints returns the positions in the log, as numbers of events, at which the checks take snapshots. These are
-// up to 8 evenly spaced positions, the last at the end of the applied log, and all positions marked as restored.
+// snapshotPoints returns the positions in c.log at which snapshots and restores are tested. Position n means after the
+// first n entries. There are up to 8 evenly spaced positions, ending at the last applied entry, and one for each entry
+// that is flagged because a snapshot was restored there before.
 func (c *checker) snapshotPoints() (all []int) {
 	const most = 8
 	for i := range most {
@@ -147,8 +150,9 @@ func (c *checker) snapshotPoints() (all []int) {
 	return slices.DeleteFunc(all, func(n int) bool { return n == 0 })
 }
 
-// changesWhileSaving detects a Saver that shares memory with the live state. It takes each snapshot twice, and writes
-// one at once and the other after more entries were applied. It also fills c.saved for the later checks.
+// changesWhileSaving detects a snapshot (an fsm.Saver) that shares memory with the live state. It takes each snapshot
+// twice, writes one at once and the other after applying more entries, and compares the two. It keeps the snapshots in
+// c.saved, where the checks of Restore use them.
 func (c *checker) changesWhileSaving(first *replayRun) string {
 	early, late := c.begin(), c.begin()
 	done := 0
@@ -190,8 +194,8 @@ func (c *checker) losesState(first *replayRun) string {
 	return c.restoresBadly(first, false, c.lossAdvice)
 }
 
-// lossAdvice returns the advice for the user when a snapshot lacks a part of the state. cut is the number of events
-// that the snapshot covers.
+// lossAdvice tells the user how to fix a snapshot that lacks part of the state. The faulty snapshot was taken after
+// applying c.log[:cut].
 func (c *checker) lossAdvice(cut int) string {
 	t := c.begin()
 	typed, ok := t.machine.(typedMachine)
@@ -214,9 +218,9 @@ func (c *checker) keepsState(first *replayRun) string {
 	})
 }
 
-// restoresBadly restores each snapshot, applies the rest of the log, and describes any difference from first, the
-// replay without a restore. If used is true, it restores into state machines that have already applied the whole log,
-// and otherwise into new ones.
+// restoresBadly checks that restoring a snapshot and applying the remaining entries has the same outcome as applying
+// the whole log. It returns a failure message, or "". With the flag "used", it restores into state machines that
+// already have data, to catch a Restore that keeps old state.
 func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
 	for _, cut := range c.snapshotPoints() {
 		t := c.begin()
@@ -231,7 +235,8 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 		c.apply(t, c.numApplied, len(c.log), 1)
 		t.state = c.stateOf(t.machine)
 		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
-			// Mark the entry, so that a snapshot and restore is still tested here when the failing log is minimized.
+			// Remember that restoring a snapshot at this entry exposes the bug. The log is later shortened to a minimal
+			// example, and each attempt must test a restore at the same entry.
 			c.log[cut-1].restored = true
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
 				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.wrongFieldHint(cut, used))
@@ -240,9 +245,11 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 	return ""
 }
 
-// differsBeforeRepeats compares a restored typed state with a replayed state. It runs before the repeated commands at
-// the end of the log, which could hide a difference. It skips other state machines, which may still contain expired
-// data at this point.
+// differsBeforeRepeats compares the state of t, which was restored from a snapshot, with that of a plain replay. It
+// runs at the end of the real log, because the extra commands that the checker appends could overwrite a difference.
+//
+// It checks only state machines of package typed. Others may legitimately differ at this point, by expired data that
+// they have not deleted yet.
 func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
@@ -282,11 +289,13 @@ func pointerType(result any) string {
 	return fmt.Sprintf(" (%T)", result)
 }
 
-// dependsOnPast compares the first replay with the results and states of the members. The replay applied the whole log
-// in one instant, whereas time passed between the entries on the members.
+// dependsOnPast detects a state machine that depends on how much time passes between entries. It compares the results
+// and states of the real members, which applied the log over time, with a replay that applied it in one instant.
 func (c *checker) dependsOnPast(first *replayRun) string {
 	if len(c.members) == 0 {
-		return "" // there are no members' states to compare, as while the log is being shrunk
+		// There is nothing to compare with. That is the case while a failing log is minimized, because no member has
+		// applied the shortened log.
+		return ""
 	}
 	differ := c.mismatch
 	for i, e := range c.log[:c.numApplied] {
@@ -306,8 +315,8 @@ func (c *checker) dependsOnPast(first *replayRun) string {
 		"the state"
 }
 
-// sameMembers only compares the members with each other. It replaces all other checks after a backup was restored,
-// because the members' states then no longer follow from the log.
+// sameMembers checks that all members have the same state. It is the only check that runs once the group has restored a
+// backup, because replaying the log then no longer reproduces the state.
 func (c *checker) sameMembers() string {
 	if c.mismatch != "" {
 		return c.mismatch
@@ -319,9 +328,10 @@ func (c *checker) sameMembers() string {
 	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
-// compare describes the first member whose state differs from want, or returns "". It restores each member's snapshot,
-// and applies the extra commands at the end of c.log before comparing. Applying them removes expired data, which only
-// some members may still have.
+// compare describes the first member whose state differs from the given replay, or returns "".
+//
+// It restores each member's snapshot into a new state machine, and first applies the extra commands that the checker
+// has appended to the log. That lets the state machine delete expired data, which only some members may still have.
 func (c *checker) compare(want *replayRun, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()
@@ -335,7 +345,8 @@ func (c *checker) compare(want *replayRun, whose string) string {
 	return ""
 }
 
-// wrongFieldHint returns a sentence that names a field which is wrong after a restore, or "".
+// wrongFieldHint restores the snapshot of c.log[:cut], and looks for a field that does not get its original value back.
+// It returns a sentence about that field for the failure message, or "".
 func (c *checker) wrongFieldHint(cut int, used bool) string {
 	want, got := c.begin(), c.begin()
 	c.apply(want, 0, cut, 1)
@@ -351,7 +362,8 @@ func (c *checker) wrongFieldHint(cut int, used bool) string {
 	return ""
 }
 
-// losesIndex checks that an [fsm.Durable] reports the right applied index after each command and after a restore.
+// losesIndex checks that a state machine which persists its own state ([fsm.Durable]) reports the right applied index,
+// after each command and after a restore. It returns a failure message, or "".
 func (c *checker) losesIndex(first *replayRun) string {
 	if _, durable := first.machine.(fsm.Durable); !durable {
 		return ""

@@ -19,7 +19,8 @@ func WithStrictChecks() Option { return func(s *settings) { s.strict = true } }
 
 // note describes a likely bug that fails the test only with [WithStrictChecks].
 type note struct {
-	// topic is the key by which notes are deduplicated. It names the kind of bug, the command and, if any, the field.
+	// topic identifies a warning, so that it is reported only once. It consists of the kind of bug, the command's name
+	// and, if any, the field.
 	topic string
 	text  string
 }
@@ -29,14 +30,14 @@ func (n note) String() string {
 	return "rafttest: this fails the test only with WithStrictChecks: " + n.text
 }
 
-// notes has the first note on each topic.
+// notes is a list of warnings about likely bugs, without duplicates.
 type notes []note
 
 func (all notes) has(topic string) bool {
 	return slices.ContainsFunc(all, func(n note) bool { return n.topic == topic })
 }
 
-// add adds the notes whose topics are new, and returns them.
+// add appends the warnings that are not in the list yet, and returns those that it has appended.
 func (all *notes) add(found ...note) (added notes) {
 	before := len(*all)
 	for _, n := range found {
@@ -47,8 +48,8 @@ func (all *notes) add(found ...note) (added notes) {
 	return (*all)[before:]
 }
 
-// commandsSlip looks for the likely bugs that [WithStrictChecks] lists, and adds them to c.notes. It returns the first
-// as a mistake only if that option is set.
+// commandsSlip looks for the likely bugs that [WithStrictChecks] documents, and records them as warnings in c.notes. If
+// that option is set, it returns the first warning as a failure message. Otherwise it returns "".
 func (c *checker) commandsSlip(first *replayRun) string {
 	if _, typed := first.machine.(typedMachine); !typed {
 		return ""
@@ -62,20 +63,21 @@ func (c *checker) commandsSlip(first *replayRun) string {
 
 func (c *checker) findSlips(first *replayRun) {
 	if !c.strict {
-		// These checks encode values that the program never stores. A panic in that encoding must not fail the test.
+		// The checks below encode intermediate values that the program itself never stores, so its codec may panic on
+		// them. Without WithStrictChecks, that must not fail the test.
 		defer func() { _ = recover() }()
 	}
 	c.findLostChanges()
 	c.findChangesBeforeErrors(first)
 }
 
-// commandName returns the name of the typed command of an event.
+// commandName returns the name of the command in c.log[i]. The state machine must come from package typed.
 func (c *checker) commandName(t *replayRun, i int) string {
 	name, _, _ := t.machine.(typedMachine).TypedCommand(c.log[i].Data)
 	return name
 }
 
-// logNotes logs the notes whose topics have not been reported in this test yet.
+// logNotes writes warnings to the test's log, except for those that this test has already reported.
 func (g *Group) logNotes(found notes) {
 	g.t.Helper()
 	for _, n := range g.noted.add(found...) {
@@ -83,9 +85,9 @@ func (g *Group) logNotes(found notes) {
 	}
 }
 
-// checkSlips runs the checks of [WithStrictChecks] when the test ends, if there are commands that no [Group.SameState]
-// has seen. It does nothing without that option, because a test that never calls SameState may have commands that
-// can't be applied again.
+// checkSlips runs the checks of [WithStrictChecks] at the end of the test, if commands were applied since the last
+// [Group.SameState]. It does nothing without that option: the checks replay the log, and a test that never calls
+// SameState may use commands that can't be replayed.
 func (g *Group) checkSlips() {
 	c := g.checker()
 	defer c.close()
@@ -93,10 +95,12 @@ func (g *Group) checkSlips() {
 		return
 	}
 	mistake := c.guard(func() string { return c.commandsSlip(c.firstReplay()) })
-	if mistake != "" && c.found >= 0 { // ignore a panic or a hang, which the test may cause on purpose
+	// A negative c.found means that the state machine has panicked or hung. Don't report that, because the test may
+	// have provoked it on purpose.
+	if mistake != "" && c.found >= 0 {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 }
 
-// orMissing returns one of the [leaves] of a value as it is shown in messages.
+// orMissing shortens the text of a field's value for a failure message. It returns "missing" for an empty text.
 func orMissing(leaf string) string { return brief(cmp.Or(leaf, "missing")) }

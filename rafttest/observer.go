@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// observer is the state machine that a member runs. It forwards all calls to the user's state machine, and records
-// commands, results and configurations in the journal.
+// observer wraps the user's state machine on one member. It forwards all calls, and records the applied commands, their
+// results and the configurations for later checks.
 type observer struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
@@ -22,7 +22,8 @@ type observer struct {
 	// semaphore is taken while a method of the user's state machine runs. It is not a mutex, because virtual time
 	// stands still while a goroutine waits for a mutex.
 	semaphore chan struct{}
-	// call is the method call of machine that is in progress, or nil.
+	// call describes the method of the user's state machine that is running now, or is nil. It is used to report a
+	// hang.
 	call atomic.Pointer[call]
 }
 
@@ -40,9 +41,9 @@ func newObserver(m *member) *observer {
 		panics: &m.group.panics, semaphore: make(chan struct{}, 1)}
 }
 
-// wrapped returns the observer as a state machine that implements BatchApplier, BackupChecker and Digester exactly if
-// the user's machine does. It is never an [fsm.Durable], because a member that restarts gets an empty state machine;
-// [checker.losesIndex] tests that interface instead.
+// wrapped returns o with the same optional interfaces as the user's state machine, out of BatchApplier, BackupChecker
+// and Digester. [fsm.Durable] is left out, because a test member always restarts with an empty state machine.
+// [checker.losesIndex] tests that interface separately.
 func (o *observer) wrapped() fsm.StateMachine {
 	batcher, batches := o.machine.(fsm.BatchApplier)
 	checker, checks := o.machine.(fsm.BackupChecker)
@@ -87,10 +88,10 @@ func (o *observer) wrapped() fsm.StateMachine {
 	return o
 }
 
-// Unwrap lets package typed find its state machine.
+// Unwrap returns the user's state machine. Package typed calls it to see through this wrapper.
 func (o *observer) Unwrap() fsm.StateMachine { return o.machine }
 
-// digestObserver observes a state machine that has a digest.
+// digestObserver forwards Digest to a user's state machine that implements [fsm.Digester].
 type digestObserver struct {
 	o        *observer
 	digester fsm.Digester
@@ -101,7 +102,7 @@ func (d digestObserver) Digest() (fsm.Saver, error) {
 	return d.digester.Digest()
 }
 
-// checkObserver observes a state machine that checks backups.
+// checkObserver forwards CheckBackup to a user's state machine that implements [fsm.BackupChecker].
 type checkObserver struct {
 	o       *observer
 	checker fsm.BackupChecker
@@ -112,7 +113,8 @@ func (c checkObserver) CheckBackup(r fsm.SnapshotReader) error {
 	return c.checker.CheckBackup(r)
 }
 
-// enter serializes and records a call of the user's state machine. Call enter before the method, and leave after it.
+// enter locks the user's state machine, and records which method is about to run, so that a hang can be reported. Call
+// the returned function after the method to unlock it.
 func (o *observer) enter(format string, args ...any) (leave func()) {
 	o.semaphore <- struct{}{}
 	o.call.Store(&call{fmt.Sprintf(format, args...), time.Now()})
@@ -168,7 +170,7 @@ func (o *observer) OnLeaderStop(cause error) {
 	}
 }
 
-// batchObserver observes a state machine that applies several commands at once.
+// batchObserver forwards ApplyBatch to a user's state machine that implements [fsm.BatchApplier].
 type batchObserver struct {
 	*observer
 	batcher fsm.BatchApplier

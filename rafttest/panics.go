@@ -12,11 +12,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// With typed.Atomic, a member first makes a trial run of each command, and rejects the command if that run panics. The
-// group keeps working, but the command still has a bug, so the test logs a note. The simulator and the checker put
-// commands into a log without a real member, so they make the trial run themselves.
+// With the option typed.Atomic, a member dry-runs each command before proposing it, and rejects the command if it
+// panics. The code calls this dry run a trial. The group survives the panic, but the command still has a bug, so this
+// file reports it as a warning. Where rafttest adds commands to a log without a real member, it does the dry run
+// itself.
 
-// panicNote describes a command that has panicked in its trial run.
+// panicNote builds the warning for a command that has panicked when it was dry-run before being proposed.
 func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note {
 	name, _, _ := m.(typedMachine).TypedCommand(cmd)
 	return note{"panic in " + name, fmt.Sprintf("the command %s panics: %s\nWith typed.Atomic its caller gets an error, "+
@@ -33,8 +34,8 @@ func commandFrames(stack string) string {
 	return stack
 }
 
-// panicsOnTrial makes a trial run of the entry's command in the current state of m. If the command panics, so that a
-// member would reject it, panicsOnTrial returns a note and true.
+// panicsOnTrial dry-runs the command in e on the current state of m, as a member does before proposing it. If the
+// command panics, it returns a warning and true.
 func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	if t, typed := m.(typedMachine); typed {
 		if value, stack := t.TypedTrial(e); stack != nil {
@@ -44,9 +45,10 @@ func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	return note{}, false
 }
 
-// firstReplay applies c.log to a new state machine, and must run before any other replay. It does a dry run of each
-// extra command that [checker.repeat] has appended. If the dry run panics, it removes the command from c.log, because a
-// real member would have rejected it.
+// firstReplay applies c.log to a new state machine. It must run before any other replay, because it may shorten c.log.
+//
+// The log ends with extra commands that no real member has seen. firstReplay dry-runs each of them, and removes those
+// that panic, because a real member would have rejected them.
 func (c *checker) firstReplay() *replayRun {
 	t := c.begin()
 	c.apply(t, 0, c.numApplied, 1)
@@ -64,20 +66,22 @@ func (c *checker) firstReplay() *replayRun {
 	return t
 }
 
-// panicError is wrapped by the error of a command that has panicked in its trial run.
+// panicError is the error with which package typed rejects a command that has panicked in the dry run before its
+// proposal. It may be wrapped.
 type panicError interface {
 	error
 	TypedPanic() (value string, stack []byte)
 }
 
-// NeedsTrial forwards the call to the typed state machine, if there is one. A member looks for this method and for Try
-// on the observer.
+// NeedsTrial reports whether cmd must be dry-run before it is proposed, which only state machines of package typed ask
+// for. This wrapper has to forward NeedsTrial and Try, because the node finds them by a type assertion.
 func (o *observer) NeedsTrial(cmd []byte) bool {
 	t, typed := typedWithin(o.machine).(typedMachine)
 	return typed && t.NeedsTrial(cmd)
 }
 
-// Try forwards a trial run to the typed state machine, and records a panic for which the member rejects the command.
+// Try dry-runs a command on the wrapped state machine before the command is proposed. If the command is rejected
+// because it panics, Try records a warning.
 func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	m := typedWithin(o.machine)
 	proposal, err := m.(typedMachine).Try(ctx, cmd, next, confirmed)
@@ -88,8 +92,8 @@ func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirm
 	return proposal, err
 }
 
-// refusedPanics collects notes on the commands that the members of a [Group] have rejected because their trial run
-// panicked. It is safe for concurrent use.
+// refusedPanics collects warnings about commands that a member has refused to propose, because they panicked in a dry
+// run. It is safe for concurrent use.
 type refusedPanics struct {
 	mu    sync.Mutex
 	notes notes

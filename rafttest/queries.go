@@ -9,7 +9,8 @@ import (
 // query is a typed query that the test has run on a member, with its encoded argument.
 type query struct{ name, arg string }
 
-// queries records the first few distinct queries of each name. It is safe for concurrent use.
+// queries records the read-only queries that a test runs, so that the checks can repeat them. It keeps up to ten
+// distinct arguments for each query name. It is safe for concurrent use.
 type queries struct {
 	mu  sync.Mutex
 	all []query
@@ -36,8 +37,8 @@ func (q *queries) list() []query {
 	return slices.Clone(q.all)
 }
 
-// ask runs a query, and returns the answer as [text]. The test may never have run the query in this state, so a panic
-// is treated like any other answer.
+// ask runs a recorded query on t, and returns the answer as a string. A panic counts as an answer and not as a failure,
+// because the query may be invalid in a state in which the test never ran it.
 func (c *checker) ask(t *replayRun, q query) (answer string) {
 	defer func() {
 		if recover() != nil {
@@ -55,8 +56,9 @@ func (q query) text(t *replayRun) string {
 	return "the query " + q.name
 }
 
-// queryWrites detects queries that change the state. It runs the test's queries after each of the first entries, and
-// at the snapshot points. It compares only the stored state, because a query may keep a cache under its own lock.
+// queryWrites detects a read-only query that modifies the state. It replays the log, and runs the test's queries after
+// each of the first 20 entries and at a few later points. It compares only the state that is stored, because a query
+// may legitimately update a cache under its own lock.
 func (c *checker) queryWrites(*replayRun) string {
 	if len(c.queries) == 0 {
 		return ""
@@ -78,7 +80,8 @@ func (c *checker) queryWrites(*replayRun) string {
 	return ""
 }
 
-// writingQuery describes the query that changes the state after the given number of events.
+// writingQuery finds out which query modifies the state after c.log[:events] is applied, and returns a failure message
+// about it.
 func (c *checker) writingQuery(events int) string {
 	t, untouched := c.begin(), c.begin()
 	c.apply(t, 0, events, 1)
@@ -95,10 +98,12 @@ func (c *checker) writingQuery(events int) string {
 	return ""
 }
 
-// losesAnswers runs the test's queries after a restore, and again after the rest of the log. That detects lost state
-// that affects only queries, and no command.
+// losesAnswers detects a snapshot that omits data which only queries read. It checks that a restored state machine
+// answers the test's queries like one that replayed the log: right after the restore, and again after the remaining
+// entries.
 func (c *checker) losesAnswers(first *replayRun) string {
-	if len(c.queries) == 0 || c.state != nil { // with WithState, the test itself defines what must be equal
+	// Skip this check if the test uses WithState, because the test then defines which data must survive a restore.
+	if len(c.queries) == 0 || c.state != nil {
 		return ""
 	}
 	replayed, done := c.begin(), 0
@@ -125,7 +130,8 @@ func (c *checker) losesAnswers(first *replayRun) string {
 // whose answer varies on a single machine, for example with the iteration order of a map.
 func (c *checker) answersDiffer(replayed, restored *replayRun) string {
 	steady := func(t *replayRun, q query, answer string) bool {
-		// Ask many times, because a Go map with two keys iterates in the same order seven times out of eight.
+		// Repeat the query to see whether its answer depends on map iteration order. That takes many tries, because a
+		// Go map with two keys iterates in the same order seven times out of eight.
 		for range 200 {
 			if c.ask(t, q) != answer {
 				return false

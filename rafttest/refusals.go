@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// maxComparedBytes bounds the total size of the encoded states that findChangesBeforeErrors compares. That check
-// encodes the whole state twice for each failed command, which is too slow for a large state and thousands of
-// failures.
+// maxComparedBytes limits the work of findChangesBeforeErrors, which encodes the whole state before and after each
+// failed command. The check stops once it has compared this many bytes, because it would be too slow for a large state
+// and thousands of failures.
 const maxComparedBytes = 32 << 20
 
-// findChangesBeforeErrors adds a note for each command that changes the stored state and then returns an error.
+// findChangesBeforeErrors records a warning for each command that modifies the state and then returns an error.
 func (c *checker) findChangesBeforeErrors(first *replayRun) {
-	// Two state machines replay the log: t runs each failed command, and before stops just short of that command. The
-	// second is advanced only when its state is needed to name the changed field.
+	// Two state machines replay the log. The first applies each failed command, to see whether the state changes. If it
+	// does, the second is advanced to just before that command, so that the two can be compared field by field.
 	var t, before *replayRun
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {
@@ -40,7 +40,8 @@ func (c *checker) findChangesBeforeErrors(first *replayRun) {
 		old, now := leaves(fieldsOf(before.machine)), leaves(fieldsOf(t.machine))
 		paths := changedPaths(old, now)
 		if len(paths) == 0 {
-			// No field has changed. The bytes differ only because the application's codec is not deterministic.
+			// The encoded state differs, but no field does. So the command has changed nothing, and the application's
+			// codec is merely nondeterministic.
 			continue
 		}
 		c.notes.add(note{topic, fmt.Sprintf("%s changes %s from %s to %s, and then returns %s\nThe change stays, "+
@@ -51,7 +52,8 @@ func (c *checker) findChangesBeforeErrors(first *replayRun) {
 	}
 }
 
-// storedState returns the encoded state of a typed machine without its idempotency keys, or "" if it can't be saved.
+// storedState returns the encoded application state of t, or "" if encoding fails. It leaves out the idempotency keys
+// that package typed stores next to that state.
 func storedState(t *replayRun) string {
 	saver, err := t.machine.(typedMachine).TypedStateSaver()
 	if err != nil || saver == nil {

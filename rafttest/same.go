@@ -7,18 +7,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SameState waits until all running members have applied the same entries, and fails the test if
-// their state machines differ, in their state or in the results of commands.
+// SameState waits until all running members have applied the same entries. It fails the test if their states, or the
+// results of any command, differ.
 //
-// It also applies the whole log to new state machines, in many ways: a second later, in another time zone, in other
-// batches, continued from snapshots at several places, and with some commands repeated at the end. That finds mistakes
-// before they make members diverge, and finds the cause if members have diverged. The digests of an [fsm.Digester]
-// must be equal, too. Typed queries that the test has run must change nothing, and must return the same answers after
-// a restore. See [WithSessions] for the checks of results, and [WithStrictChecks] for the notes that SameState logs
-// about typed commands.
+// It also checks that the state machine is deterministic, by replaying the whole log on new state machines: a second
+// later, in another time zone, with other batch sizes, starting from snapshots at several points, and with some
+// commands repeated at the end. That finds bugs before they make members diverge, and finds the cause if members have
+// diverged. The time zone is not varied in a parallel test, or with the race detector.
 //
-// When the test has ended, the log is applied once more, decades later. That check is skipped if other goroutines are
-// still in the bubble. The check in another time zone is skipped in a parallel test, and with the race detector.
+// An [fsm.Digester] must return equal digests for equal states. With package typed, the queries that the test has run
+// must change nothing, and must return the same answers after a restore. [WithSessions] describes further checks of
+// results, and [WithStrictChecks] the warnings that SameState logs.
+//
+// After the test has ended, the virtual clock is advanced by decades, and the log is replayed once more. That is
+// skipped if other goroutines remain in the synctest bubble.
 func (g *Group) SameState() {
 	g.t.Helper()
 	var c *checker
@@ -46,8 +48,9 @@ func (g *Group) SameState() {
 	}
 }
 
-// checkerOfMembers returns a checker that has a snapshot of each member. It returns nil if another command, such as an
-// alarm's, was applied while the snapshots were taken.
+// checkerOfMembers takes a snapshot of each member, and returns a checker for these snapshots and the applied log. It
+// returns nil if a command, for example one fired by a timer, was applied in the meantime, because the snapshots may
+// then be at different indexes.
 func (g *Group) checkerOfMembers() *checker {
 	g.t.Helper()
 	members := g.settled()
@@ -99,7 +102,7 @@ func (g *Group) settled() (members []*member) {
 	return members
 }
 
-// checker returns a checker for the log that the members have applied so far.
+// checker prepares the determinism checks, which replay the log that the members have applied so far.
 func (g *Group) checker() *checker {
 	g.journal.mu.Lock()
 	defer g.journal.mu.Unlock()
@@ -110,8 +113,8 @@ func (g *Group) checker() *checker {
 	return c
 }
 
-// repeat appends copies of up to 20 applied commands to c.log. That gives the checks some commands to run after they
-// restore a snapshot of the final state.
+// repeat appends copies of up to 20 earlier commands to c.log. Without them, a state machine that is restored from a
+// snapshot at the end of the log would have no commands left to be tested with.
 func (c *checker) repeat() {
 	const again = 20
 	for i := 0; i < c.numApplied; i += c.numApplied/again + 1 {

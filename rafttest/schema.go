@@ -15,17 +15,16 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// Schema keeps the commands, queries and stored types of a typed.App in a text file, which belongs
-// into version control. It fails whenever the application differs from the file, and names each
-// edit:
+// Schema checks that a typed.App is compatible with its previous release. It records the application's commands,
+// queries and stored types in a text file, which belongs in version control. It fails the test whenever the
+// application differs from the file, and lists the changes:
 //
 //	func TestReleaseIsCompatible(t *testing.T) { rafttest.Schema(t, app, "testdata/schema.txt") }
 //
-// If all edits are safe, it also writes the file, so the next run passes. If one would break a
-// rolling upgrade, a rollback or old snapshots, it leaves the file alone and says what to do.
+// If all changes are safe, Schema also updates the file, so the next run passes. If a change would break a rolling
+// upgrade, a rollback or old snapshots, Schema leaves the file alone and says what to do.
 //
-// It compares types, so it can't tell that a command does something else, or that a type's own
-// MarshalBinary has changed.
+// Schema compares only types. It can't detect a change in the behavior of a command, or in a type's own MarshalBinary.
 func Schema(t testing.TB, app interface{ NewMachine() fsm.StateMachine }, file string) {
 	t.Helper()
 	m, ok := app.NewMachine().(interface{ TypedSchema() map[string]string })
@@ -47,14 +46,15 @@ func checkSchema(now schema, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
 	}
-	// The state saves itself, so ignore its new fields. Only the fields that earlier snapshots contain matter.
+	// The application writes its snapshots with its own code, so new fields of the state don't affect compatibility.
+	// Keep only the fields that the old schema lists, since old snapshots contain them.
 	if now["snapshots"] == "own" {
 		maps.DeleteFunc(now, func(path, _ string) bool {
 			return roleOf(path) == inState && was[path] == ""
 		})
 	}
-	// A trailing "!" marks a field that is encoded even if it is zero. That is not part of its type, so the schema
-	// file omits the mark.
+	// Package typed appends "!" to the type of a field that is encoded even if it is zero. Move that flag into a
+	// separate map, because it does not belong in the schema file.
 	always := map[string]bool{}
 	for path, value := range now {
 		now[path], always[path] = strings.CutSuffix(value, "!")
@@ -83,8 +83,8 @@ func checkSchema(now schema, file string) error {
 	return fmt.Errorf("%s was written: commit it. The next run passes.\n%s", file, bullets(safe))
 }
 
-// logName matches the name of a typed.Log's event type. That name is not stored, so it may change. The fields of the
-// events have paths of their own.
+// logName matches a type such as typed.Log[Event], so that the type argument can be ignored when schemas are compared.
+// Renaming Event is safe, because its name is not stored. Its fields are compared separately.
 var logName = regexp.MustCompile(`(typed\.Log)\[.*\]`)
 
 func bullets(items []string) (text string) {
@@ -94,13 +94,14 @@ func bullets(items []string) (text string) {
 	return text
 }
 
-// schema maps each path, such as that of a state field or of a command's argument, to its type or setting. Package
-// typed builds the map and defines its format.
+// schema describes an application's stored types and settings. It maps a path, such as "state.Jobs.ID", to the type or
+// value found there. Package typed builds the map and defines its format.
 type schema map[string]string
 
 const schemaHead = "# What other releases of this program rely on. Written by rafttest.Schema.\n"
 
-// String returns the file: a line for each path, and a paragraph for each command and query.
+// String returns the content of the schema file. It has one "path: type" line for each map entry, and a separate
+// paragraph for each command and query.
 func (s schema) String() string {
 	var b strings.Builder
 	b.WriteString(schemaHead)

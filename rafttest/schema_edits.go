@@ -8,18 +8,18 @@ import (
 	"strings"
 )
 
-// role is the part of an application that a schema path describes.
+// role classifies a line of the schema file by what it describes, such as a field of the state or a command's argument.
 type role int
 
 const (
-	// setting is an application-wide setting: the version, the codec, whether the state writes its own snapshots, or
-	// typed.Atomic.
+	// setting marks a schema line that describes an application-wide option: the version, the codec, custom snapshots,
+	// or typed.Atomic.
 	setting role = iota
 	inState
 	isCommand
-	// inArgument is a command's argument, or a field of the argument.
+	// inArgument marks a schema line that describes a command's argument, or one of its fields.
 	inArgument
-	// inResult is a command's result, or a field of the result.
+	// inResult marks a schema line that describes a command's result, or one of its fields.
 	inResult
 	inQuery
 	isError
@@ -59,7 +59,8 @@ func parentOf(path string) string {
 // comparison classifies the edits between the schemas of two releases as breaking or safe.
 type comparison struct {
 	was, now schema
-	// always has the paths of the argument fields that are encoded even if they are zero.
+	// always is the set of fields in command arguments that are encoded even if they are zero. Adding such a field
+	// breaks a rolling upgrade.
 	always       map[string]bool
 	breaks, safe []string
 }
@@ -82,8 +83,8 @@ func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []str
 	return c.breaks, c.safe
 }
 
-// ownCodec reports whether the application has its own codec. Members then can't check whether a member of another
-// release can decode a command.
+// ownCodec reports whether the application uses a custom codec. With a custom codec, the library can't hold back
+// commands that members on an older release are unable to decode.
 func (c *comparison) ownCodec() bool { return strings.HasPrefix(c.now["codec"], "own") }
 
 // corresponds reports whether a schema path, such as "state.Jobs.ID", and all its parents exist in both the old and the
@@ -97,7 +98,8 @@ func (c *comparison) corresponds(path string) bool {
 	return was != "" && now != "" && (!isType || sameOrWider(now, was)) && c.corresponds(parentOf(path))
 }
 
-// additions returns the new paths, except those whose parent is itself new or has changed its type.
+// additions returns the paths of the fields, commands and other items that only the new schema has. It omits an item
+// whose parent is itself new or has changed its type, because the parent is reported instead.
 func (c *comparison) additions() []string {
 	return slices.DeleteFunc(c.now.paths(), func(path string) bool {
 		return c.was[path] != "" || !c.corresponds(parentOf(path))
@@ -112,7 +114,8 @@ func (c *comparison) allow(format string, args ...any) {
 	c.safe = append(c.safe, fmt.Sprintf(format, args...))
 }
 
-// For each role, harm says what breaks when a stored type changes, and cure says what to do instead.
+// These texts are part of the message about an incompatible change to the state, to an argument or to a result. The
+// first map says what would break, and the second what to do instead.
 var (
 	harm = map[role]string{
 		inState:    "Snapshots and backups that have it can't be restored.",
@@ -135,7 +138,8 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	// The removed setting must be typed.Atomic, because all other settings are present in every schema.
+	// An application-wide option has disappeared from the schema. It must be typed.Atomic, because all other options
+	// are always listed.
 	case setting:
 		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
 			"before an error, and a panic would stop every member. Keep the option.")
@@ -259,8 +263,9 @@ func (c *comparison) addedToArgument(path string) {
 	}
 }
 
-// addedToState classifies a new state field as safe or breaking. The field is breaking if the release adds no command,
-// argument field or version. An existing command would then have to set it, so old and new members would diverge.
+// addedToState decides whether a new field of the state is safe for a rolling upgrade. The release must also add a
+// command or an argument field, or raise the application's version. Otherwise only an existing command could set the
+// field, and that command would have different effects on old and new members.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
 	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {
@@ -285,7 +290,8 @@ func (c *comparison) addedToState(path string) {
 	}
 }
 
-// typeName matches a qualified type name, which a schema has for types that encode themselves.
+// typeName matches a qualified type name such as pkg.Type. A schema lists a type by its name if the type has its own
+// marshaling methods.
 var typeName = regexp.MustCompile(`\w+\.\w+`)
 
 var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)

@@ -10,14 +10,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WithSessions declares that the program applies its commands in sessions; see node.Once. The test then fails for any
-// result that a retry would not get after a restart, such as a struct that is not registered with encoding/gob, or a
-// sentinel error. Without this option, only the commands that the test itself applies in a session can fail the test,
-// and an error result is only logged, because a program may compare errors by their text.
+// WithSessions declares that the program applies its commands in client sessions; see node.Once. A session stores a
+// command's result in order to return it to a retry. With this option, the test fails for any result that would not
+// survive a restart, such as a sentinel error, or a struct that is not registered with encoding/gob.
+//
+// Without this option, only commands that the test itself applies in a session can fail the test. A result that is an
+// error is then only logged, because a program may compare errors by their text.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
-// losesResults looks for a result that a session could not return to a retry after a restart. Such a result is a
-// mistake only in a program with sessions. For other programs, losesResults sets c.hint.
+// losesResults looks for a command result that can't be serialized faithfully. Client sessions store results to answer
+// retries, so such a result would be lost in a restart. If the program uses sessions, losesResults returns a failure
+// message. Otherwise it only leaves a warning in c.hint.
 func (c *checker) losesResults(first *replayRun) string {
 	var second *replayRun
 	for i, e := range c.log[:c.numApplied] {
@@ -49,9 +52,9 @@ func (c *checker) losesResults(first *replayRun) string {
 	return ""
 }
 
-// onlyText reports whether err contains no sentinel or custom type that errors.Is or errors.As could find. The
-// parameter again is the error that another state machine returned for the same command. A sentinel is recognized by
-// being part of both errors.
+// onlyText reports whether err is just a message, without a sentinel or custom type that errors.Is or errors.As could
+// find. The second argument is the error from another run of the same command. An error value that both runs share must
+// be a sentinel.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
 		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {
@@ -69,8 +72,8 @@ func onlyText(err, again error) bool {
 	return true
 }
 
-// checkSessions runs losesResults when the test ends, if the test uses sessions and has applied commands since its
-// last [Group.SameState].
+// checkSessions checks, at the end of a test that uses client sessions, that all command results would survive a
+// restart. It does nothing if [Group.SameState] has already checked all commands.
 func (g *Group) checkSessions() {
 	c := g.checker()
 	defer c.close()
@@ -82,7 +85,9 @@ func (g *Group) checkSessions() {
 		return
 	}
 	mistake := c.guard(func() string { return c.losesResults(c.firstReplay()) })
-	if mistake != "" && c.found >= 0 { // ignore a panic or a hang, which the test may cause on purpose
+	// A negative c.found means that the state machine has panicked or hung. Don't report that, because the test may
+	// have provoked it on purpose.
+	if mistake != "" && c.found >= 0 {
 		g.t.Errorf("rafttest: %s", mistake)
 	} else if mistake == "" && c.hint != "" {
 		g.t.Log("rafttest: " + c.hint)

@@ -8,10 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// shrink looks for a short log that shows the same mistake (delta debugging). It removes halves of the log, then
-// smaller and smaller parts, until nothing more can be removed or late returns true. It returns the message for the
-// shortest log. It returns mistake unchanged if the mistake is a hang, or if replaying the whole log without the
-// members' states does not reproduce it.
+// shrink minimizes a log that exposes a bug (delta debugging), and returns the failure message for the shortest log
+// that it finds. It removes halves of the log, then smaller and smaller parts, as long as the same check fails. It
+// stops when nothing more can be removed, or when late() reports that time is up.
+//
+// It returns the original message if the bug is a hang, or can't be reproduced from the log alone.
 func (c *checker) shrink(mistake string, late func() bool) string {
 	log := c.log
 	try := func(part []event) bool {
@@ -40,7 +41,7 @@ func (c *checker) shrink(mistake string, late func() bool) string {
 	return mistake
 }
 
-// history shows the last commands with their results.
+// history formats the last commands of the log and their results, for a failure message.
 func (c *checker) history() string {
 	const most = 20
 	var b strings.Builder
@@ -61,7 +62,7 @@ func (c *checker) history() string {
 		}
 	}
 	if b.Len() == 0 {
-		return "" // the mistake shows without any command
+		return ""
 	}
 	return "\nThese commands are enough to show it:" + b.String()
 }

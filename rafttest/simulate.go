@@ -38,8 +38,8 @@ func Simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 	}
 }
 
-// simulate returns the failure message of the lowest seed that fails, or "". If no seed fails, it passes its notes and
-// a summary to log.
+// simulate implements [Simulate]. It returns the failure message of the lowest seed that fails. If no seed fails, it
+// logs any warnings and a summary, and returns "".
 func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.StateMachine, opts ...Option) string {
 	t.Helper()
 	s := &settings{machine: machine}
@@ -132,16 +132,20 @@ func inVirtualTime(t *testing.T, f func()) {
 // mistake is a bug that a simulation has found. Its text is empty if there is none.
 type mistake struct {
 	text string
-	// log is the checker that found the mistake. It is nil if the mistake can't be shrunk to a shorter log.
+	// log contains the Raft log that exposes the bug, and is used to search for a shorter one. It is nil if the bug was
+	// not found by replaying a log.
 	log *checker
 }
 
-// shrink returns the mistake's message for the shortest log that can be found in five seconds.
+// shrink spends up to five seconds looking for a shorter log that exposes the same bug. It returns the failure message
+// for the shortest log that it has found.
 func (m mistake) shrink(t *testing.T) (text string) {
 	if m.log == nil {
 		return m.text
 	}
-	var late atomic.Bool // set by a timer outside the bubble, which runs in real time
+	// Limit the search to five seconds of real time. The timer must be started here, outside the synctest bubble with
+	// its virtual clock.
+	var late atomic.Bool
 	defer time.AfterFunc(5*time.Second, func() { late.Store(true) }).Stop()
 	inVirtualTime(t, func() { text = m.log.shrink(m.text, late.Load) })
 	return text

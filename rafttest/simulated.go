@@ -11,15 +11,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// simulated is the state machine of a simulated member. It forwards all calls to the user's state machine, and its
-// field at records which events that machine has applied.
+// simulated wraps the user's state machine on a simulated member. It forwards all calls, and tracks which entries the
+// state machine has applied.
 type simulated struct {
 	*simulation
 	id      raft.PeerID
 	machine fsm.StateMachine
 	at      *historyNode
-	// from is the point in the history at which the machine's last restored snapshot was taken. Before any restore, it
-	// is the empty initial state.
+	// from is the log position of the snapshot that this state machine has restored last. Before any restore, it is the
+	// start of the log.
 	from *historyNode
 	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
 	pinned fsm.Saver
@@ -52,8 +52,8 @@ func (m *simulated) release() {
 	}
 }
 
-// do advances the virtual time by a second, and then runs f, which calls the user's state machine. If f returns an
-// error or panics, the simulation fails, and later calls of do return at once.
+// do runs f, which calls the user's state machine, after advancing the virtual time by a second. An error or a panic in
+// f fails the simulation. Once the simulation has failed, f is not run at all.
 func (m *simulated) do(what string, f func() error) {
 	if m.failure != "" {
 		return
@@ -99,8 +99,8 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, m.machine, got)
-			// Two members have returned different results. Any earlier snapshot restore may be the cause, so mark them
-			// all for the checker to repeat.
+			// Two members have returned different results, possibly because of a faulty snapshot. Flag every log
+			// position at which a member has restored a snapshot, so that the diagnosis tests a restore there.
 			if m.mismatch != "" {
 				m.mismatched = next
 				for _, at := range m.restores {
@@ -110,16 +110,16 @@ func (m *simulated) Apply(e raft.Entry) any {
 		}
 		return err
 	})
-	// The simulator ignores this result, and computes its own.
+	// There is no need to return the result of the user's state machine, because the simulator would ignore it.
 	return nil
 }
 
-// OnConfiguration implements fsm.ConfigurationWatcher. After Restore it may be called with a configuration that the
-// restored state already includes, which is then not recorded again.
+// OnConfiguration implements fsm.ConfigurationWatcher. It forwards c to the user's state machine, and records it as an
+// applied entry. It does not record a configuration that is only being repeated after a Restore.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
-		// Give a typed state machine its application's version. The group version that the simulator sets is unrelated
-		// to the application.
+		// The simulator sets c.Version without knowing the user's application. For a state machine of package typed,
+		// replace it with the version that the application declares.
 		if _, ok := m.machine.(typedMachine); ok {
 			c.Version = versionOf(m.machine)
 		}
@@ -156,15 +156,15 @@ func (m *simulated) Snapshot() (fsm.Saver, error) {
 	return &saver{m, m.at}, nil
 }
 
-// saver writes a snapshot of the user's state machine. It also stores the snapshot's position in the simulation's
-// history, so that Restore knows which entries the state includes.
+// saver writes a snapshot of the user's state machine, together with the log position at which it was taken. Restore
+// uses the position to know which entries the state includes.
 type saver struct {
 	m  *simulated
 	at *historyNode
 }
 
-// savedMoment is the JSON form of a simulated member's snapshot: an index into simulation.history, and the user's
-// stream and files.
+// savedMoment is a simulated member's snapshot, which is stored as JSON. Stream and Files are the data that the user's
+// state machine has saved. Moment says when the snapshot was taken, as an index into simulation.history.
 type savedMoment struct {
 	Moment int
 	Stream []byte

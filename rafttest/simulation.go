@@ -21,7 +21,7 @@ type simulation struct {
 	// members has the newest state machine of each member, by the member's number.
 	members map[int]*simulated
 	history []*historyNode
-	// restores are the nodes whose snapshots any member has restored.
+	// restores lists the log positions of all snapshots that members have restored.
 	restores []*historyNode
 	// empty is the state of a new state machine, captured before the run.
 	empty  string
@@ -38,28 +38,29 @@ type simulation struct {
 	// call is the state machine call that is in progress, or nil.
 	call atomic.Pointer[call]
 
-	// failure describes the first panic or error of a state machine, and failed is the node at which it happened. Once
-	// failure is set, no state machine is called again.
+	// failure describes the first panic or error of a state machine. Once it is set, no state machine is called again.
 	failure string
-	failed  *historyNode
+	// failed is the log position at which a state machine first panicked or returned an error.
+	failed *historyNode
 }
 
-// historyNode is a state in the tree of all histories that the members have applied. It has the last event that led to
-// the state, and links to the state before. The tree branches where a backup was restored.
+// historyNode is a log entry that a simulated member has applied, with a link to the previous entry. It also stands for
+// the state after that entry. The nodes form a tree and not a list, because restoring a backup continues from an
+// earlier state.
 type historyNode struct {
 	event
-	// number is the node's index in simulation.history.
+	// number is the index of this historyNode in the slice simulation.history.
 	number int
 	before *historyNode
 	after  map[raft.Index]*historyNode
-	// configured is the log index of the newest configuration in this state.
+	// configured is the log index of the newest configuration entry at or before this entry.
 	configured raft.Index
-	// refused is true if the command panics in its trial run. A real member would have kept the command out of the
-	// log, so no simulated member applies it.
+	// refused is true if the command panics in the dry run that precedes a proposal. A real member would have kept the
+	// command out of the log, so no simulated member applies it.
 	refused bool
 }
 
-// follows reports whether m is other or a descendant of other.
+// follows reports whether the sequence of applied entries that ends at m includes the given entry.
 func (m *historyNode) follows(other *historyNode) bool {
 	for m != nil && m != other {
 		m = m.before
@@ -73,8 +74,8 @@ func newSimulation(s *settings, seed uint64) *simulation {
 	return r
 }
 
-// next returns the history node for the state that results from applying e in the state before. It creates the node if
-// no member has reached that state yet.
+// next returns the child of the given history node for the entry e. It creates the child if this is the first member to
+// apply e at that point.
 func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
@@ -86,14 +87,17 @@ func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew b
 	return m, true
 }
 
-// check runs the simulation and all checks, and returns the mistake, if any.
+// check runs the simulation, and then the checks of the user's state machine. It returns the first bug that it finds,
+// or the zero value.
 func (r *simulation) check() mistake {
 	c := newChecker(r.settings, nil)
 	r.empty = c.begin().begun
 	c.close()
 	done := make(chan string, 1)
 	go func() {
-		defer close(done) // the state machine may call runtime.Goexit
+		// Close the channel in a defer, so that the receiver also wakes up if the state machine calls runtime.Goexit,
+		// as t.Fatal does.
+		defer close(done)
 		done <- r.run()
 	}()
 	for {
@@ -135,7 +139,8 @@ func (r *simulation) random(stream uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(r.seed, stream))
 }
 
-// judge looks for a mistake after the run.
+// judge evaluates a finished simulation, and returns the bug that it has exposed, if any. The argument describes an
+// invariant of the library that the simulator found violated, or is empty.
 func (r *simulation) judge(violation string) mistake {
 	if r.failure == "" && violation != "" {
 		return mistake{text: violation}
@@ -151,9 +156,8 @@ func (r *simulation) judge(violation string) mistake {
 	return mistake{text: r.failure}
 }
 
-// checker returns a checker for the log that the simulated members have applied. If a state machine has failed, the log
-// ends at the failure. Otherwise it leads to the newest state of any member, unless that history omits an entry whose
-// results differed between members. Then it ends at that entry.
+// checker returns a checker for the log that the simulated members have applied. Normally that is the log of the most
+// advanced member. If a state machine has panicked or returned an error, it is the log up to that failure.
 func (r *simulation) checker() *checker {
 	newest := r.failed
 	for _, m := range r.members {
@@ -163,8 +167,8 @@ func (r *simulation) checker() *checker {
 		}
 	}
 	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
-		// Members have returned different results for an entry, but restoring a backup has since removed that entry
-		// from the history. Check the log that ends with the entry instead.
+		// Members have returned different results for an entry, but the group was later rolled back to a backup without
+		// that entry. To diagnose the difference, check the log that ends at the entry instead of the final log.
 		newest = r.mismatched
 	}
 	var log []event

@@ -26,16 +26,17 @@ func text(v any) string {
 	return strings.Join(w.lines, "\n")
 }
 
-// leaves returns the lines of a value's [text] as a map from path to value. Unlike text, it also includes map entries
-// and list elements that have no content, such as the members of a set, and it describes a typed.Log in one line.
+// leaves flattens v into a map from field path, such as .accounts["ann"].balance, to the formatted value. It differs
+// from the function [text] in two ways: it includes empty elements, such as the members of a set, and it summarizes a
+// typed.Log as a single value.
 func leaves(v any) map[string]string {
 	w := &textWriter{seen: map[reference]bool{}, leaves: map[string]string{}}
 	w.value("", reflect.ValueOf(v))
 	return w.leaves
 }
 
-// changedPaths returns the sorted paths at which the [leaves] of two values differ. Removed paths come last, because
-// they are the least informative.
+// changedPaths compares two values that are given as maps from field path to text, and returns the sorted paths that
+// differ. Removed paths come last, because they are the least informative.
 func changedPaths(before, after map[string]string) []string {
 	var changed, removed []string
 	for path, leaf := range after {
@@ -58,9 +59,9 @@ var plainError = reflect.TypeOf(errors.New("")).Elem()
 
 type textWriter struct {
 	lines []string
-	// seen has the references on the path to the current value, to detect cycles.
+	// seen contains the pointers, maps and slices that are currently being traversed. It is used to detect cycles.
 	seen map[reference]bool
-	// leaves also receives each line by its path. It is nil unless the function [leaves] created the writer.
+	// leaves, if not nil, collects the output as a map from field path to formatted value.
 	leaves map[string]string
 }
 
@@ -80,7 +81,8 @@ func (w *textWriter) add(path string, v any) {
 	w.lines = append(w.lines, path+fmt.Sprint(v))
 }
 
-// element describes an entry of a map, or an element of a list.
+// element formats one value of a map or list. If w collects a map of field paths, it records an empty value as
+// "present", so that the members of a set are not lost.
 func (w *textWriter) element(path string, v reflect.Value) {
 	lines := len(w.lines)
 	if w.value(path, v); w.leaves != nil && len(w.lines) == lines && lines <= maxLines {
@@ -88,11 +90,12 @@ func (w *textWriter) element(path string, v reflect.Value) {
 	}
 }
 
-// maxLines is where a text is cut off.
+// maxLines limits the number of lines when a value is formatted. The rest of the value is omitted.
 const maxLines = 100_000
 
 func (w *textWriter) value(path string, v reflect.Value) {
-	// A field may point into a database's memory map, which faults when it is read beyond the end of the file.
+	// Turn a memory fault into a recoverable panic. A field may point into a database's memory-mapped file, and reading
+	// beyond the end of that file would otherwise crash the test.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -141,7 +144,8 @@ func (w *textWriter) value(path string, v reflect.Value) {
 func (w *textWriter) fields(path string, v reflect.Value) {
 	switch v.Type().PkgPath() {
 	case "sync", "context", "testing", "log/slog", "github.com/jraft-go/jraft/node":
-		return // these types are not part of the replicated state
+		// Skip locks, contexts, loggers and the like, which are not part of the replicated state.
+		return
 	}
 	if v.CanInterface() {
 		if t, ok := v.Interface().(time.Time); ok {
@@ -168,7 +172,7 @@ func (w *textWriter) fields(path string, v reflect.Value) {
 	}
 }
 
-// entries describes a map, in the order of the text of its keys.
+// entries formats the entries of a Go map. It sorts them by their formatted keys, so that the output is deterministic.
 func (w *textWriter) entries(path string, v reflect.Value) {
 	type entry struct {
 		key   string
@@ -188,7 +192,8 @@ func (w *textWriter) entries(path string, v reflect.Value) {
 
 const typedPackage = "github.com/jraft-go/jraft/typed"
 
-// orderedEntries describes a typed.Map by its entries, because its internal fields depend on the order of the writes.
+// orderedEntries formats the keys and values of a typed.Map. It avoids the Map's internal fields, which differ between
+// equal Maps that were written in a different order.
 func (w *textWriter) orderedEntries(path string, v reflect.Value) {
 	for key, value := range pointerTo(v).MethodByName("All").Call(nil)[0].Seq2() {
 		w.element(path+"["+text(key.Interface())+"]", value)
@@ -199,7 +204,8 @@ func (w *textWriter) orderedEntries(path string, v reflect.Value) {
 func pointerTo(v reflect.Value) reflect.Value {
 	p := reflect.New(v.Type())
 	switch {
-	case v.CanAddr(): // NewAt also works for an unexported field
+	// Use reflect.NewAt instead of v.Addr alone, which would not allow method calls if v is an unexported field.
+	case v.CanAddr():
 		p = reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
 	case v.CanInterface():
 		p.Elem().Set(v)
@@ -215,7 +221,7 @@ func bytesOf(v reflect.Value) []byte {
 	return b
 }
 
-// brief returns a text as it is shown in messages.
+// brief shortens s to a single line of about 100 bytes, for use in a failure message.
 func brief(s string) string {
 	const most = 100
 	s = strings.ReplaceAll(s, "\n", ", ")
@@ -239,8 +245,8 @@ func difference(a, b string) string {
 	return part(a) + " and " + part(b)
 }
 
-// changed returns the first path at which two state machines differ, with the value in each. The path is empty if they
-// don't differ.
+// changed returns the path of the first field in which two state machines differ, and that field's value in each. The
+// path is empty if they don't differ.
 func changed(a, b fsm.StateMachine) (path, inA, inB string) {
 	before, after := parts(text(fieldsOf(a))), parts(text(fieldsOf(b)))
 	for path := range after {
@@ -256,7 +262,8 @@ func changed(a, b fsm.StateMachine) (path, inA, inB string) {
 	return "", "", ""
 }
 
-// fieldDifference formats the result of [changed] for a message. It returns "" if the machines don't differ.
+// fieldDifference describes the first field in which two state machines differ, with both values. It returns "" if they
+// don't differ.
 func fieldDifference(a, b fsm.StateMachine) string {
 	if path, inA, inB := changed(a, b); path != "" {
 		return fmt.Sprintf("%s is %s or %s", path, inA, inB)
@@ -264,7 +271,7 @@ func fieldDifference(a, b fsm.StateMachine) string {
 	return ""
 }
 
-// parts parses the result of [text] into a map from path to value.
+// parts parses lines of the form "path = value" into a map.
 func parts(text string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(text) {

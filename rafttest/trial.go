@@ -11,27 +11,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// checker applies the same log to new state machines, each time in a way that shows one kind of
-// mistake; see mistakes.go.
+// checker looks for bugs in the user's state machine. It replays the same log on new state machines under varying
+// conditions, such as another time or a restore from a snapshot, and compares the outcomes. Most checks are in
+// mistakes.go.
 type checker struct {
 	*settings
 	// empty is the state of the test's very first state machine before it applied anything.
 	empty string
 
-	// log has the events that the members have applied, followed by some repeated commands; see repeat.
+	// log contains the entries that the members have applied. Copies of some commands follow at the end, to exercise a
+	// state machine that is restored from the final snapshot.
 	log []event
-	// numApplied is the number of events at the start of log that the members have really applied. The rest are extra
-	// commands added by [checker.repeat].
+	// numApplied is how many entries of c.log the members have really applied. The remaining entries are copies of
+	// earlier commands, appended only for testing.
 	numApplied int
-	// saved has the snapshots that changesWhileSaving has taken, by the number of events that they cover.
+	// saved contains the snapshots with which Restore is tested. The key is the number of log entries that a snapshot
+	// covers. changesWhileSaving fills the map.
 	saved map[int]*content
 	// members has a snapshot of the current state of each member.
 	members []saved
 	// mismatch describes the first difference between members. It is empty if there is none.
 	mismatch string
-	// backup is true if a backup was restored, so that the members' states don't follow from log.
+	// backup is true if the group has restored a backup. Replaying the log then does not reproduce the members' state.
 	backup bool
-	// hint describes a result that would be a mistake if the program used sessions.
+	// hint is a warning about a command result that a client session could not preserve across a restart. It is logged
+	// without failing the test.
 	hint string
 	// notes are the likely bugs that fail the test only with WithStrictChecks.
 	notes notes
@@ -39,22 +43,23 @@ type checker struct {
 	queries []query
 	// canSetZone is true if the checker may change time.Local.
 	canSetZone bool
-	// reference is the first replay, with which the other replays are compared.
+	// reference is the outcome of the first replay of the log. All later replays must match it.
 	reference *replayRun
-	// found identifies the check that failed, by its index in the list in firstMistake. It is negative if a state
-	// machine has panicked or hung; see the constants panics and hangs.
+	// found identifies the check that has failed, so that a shortened log can be tested for the same bug. It is an
+	// index into firstMistake's list of checks, or negative if a state machine has panicked or hung.
 	found int
 
 	// machines are all state machines that the checker has created and must close.
 	machines []fsm.StateMachine
 	// first is the first state machine that the checker has created. It is used to format commands in messages.
 	first atomic.Pointer[fsm.StateMachine]
-	// at is the position in log of the event being applied. calls counts state machine calls, so that guard can detect
-	// a hang.
+	// c.at is the position in c.log of the entry being applied. c.calls counts the calls of state machines; if it stops
+	// growing, a state machine hangs.
 	at, calls atomic.Int64
 }
 
-// These are the values of checker.found if a state machine has panicked or has not returned.
+// checker.found is normally the index of the check that has failed. These special values mean that the state machine
+// has panicked, or has not returned.
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
@@ -67,27 +72,30 @@ type saved struct {
 	*content
 }
 
-// replayRun is a new state machine to which the checker applies the log, with everything that it has returned.
+// replayRun is one replay of the log on a new state machine. It contains the state machine, the results of its
+// commands, and its final state.
 type replayRun struct {
 	machine fsm.StateMachine
 	// begun is the machine's state before it applied anything.
 	begun string
-	// given are the copies of the entries that the machine received, and may have modified.
+	// given contains the copies of the entries that were passed to the state machine. They are kept to detect a state
+	// machine that modifies its input.
 	given []raft.Entry
-	// results has the result of each event, formatted as text when it was returned.
+	// results contains the result of each log entry as text. A result is formatted at once, before later commands can
+	// modify it.
 	results []string
-	// values has the result of each event as the machine returned it.
+	// values contains the result of each log entry, exactly as the state machine returned it.
 	values []any
-	// state is the machine's state after the last event.
+	// state is the final state of the state machine, as a string for comparisons.
 	state string
 }
 
-// recordResult stores the result of event i in t.
 func (c *checker) recordResult(t *replayRun, i int, value any) {
 	t.results[i], t.values[i] = resultText(t.machine, c.log[i].Data, value), value
 }
 
-// find returns the first mistake, with advice, or "". A panic or a hang of a state machine counts as a mistake.
+// find runs all checks of the user's state machine. It returns a description of the first bug and how to fix it, or "".
+// A panic or a hang also counts as a bug.
 func (c *checker) find() string { return c.guard(c.firstMistake) }
 
 // guard runs check in a goroutine, and returns its result. If a state machine panics, exits the goroutine or hangs,
@@ -127,7 +135,7 @@ func (c *checker) guard(check func() string) string {
 	}
 }
 
-// event describes an event for messages.
+// event describes the entry c.log[i] for a failure message, by its index and its command.
 func (c *checker) event(i int) string {
 	e := c.log[i]
 	command := short(e.Data)
@@ -213,7 +221,8 @@ func configure(m fsm.StateMachine, c raft.Configuration) {
 	}
 }
 
-// stateOf returns the state as text, to compare it.
+// stateOf returns the state of m as a string for comparisons. That is the content of its snapshot, unless the test uses
+// WithState.
 func (c *checker) stateOf(m fsm.StateMachine) string {
 	if c.state != nil {
 		return text(c.state(m))
@@ -225,7 +234,7 @@ func (c *checker) stateOf(m fsm.StateMachine) string {
 	return s.String()
 }
 
-// resume restores the snapshot s, which includes the first covered events, and applies the rest of the log.
+// resume restores s, a snapshot of c.log[:covered], into t, and then applies the remaining entries.
 func (c *checker) resume(t *replayRun, covered int, s *content) error {
 	if err := c.restore(t.machine, covered, s); err != nil {
 		return err
@@ -266,8 +275,8 @@ func (c *checker) differ(a, b *replayRun, from int) string {
 	return ""
 }
 
-// stateDifference describes how two states differ. It names a differing field if it can, because the bytes of a typed
-// snapshot mean nothing to users, and other snapshots may be binary too.
+// stateDifference describes how the final states of two replays differ. It names a differing field if it can, because
+// snapshots are often binary, and their bytes mean little to the user.
 func stateDifference(a, b *replayRun) string {
 	field, bytes := fieldDifference(a.machine, b.machine), difference(a.state, b.state)
 	switch _, typed := a.machine.(typedMachine); {

@@ -31,7 +31,7 @@ type typedMachine interface {
 	Losses() []string
 }
 
-// typedWithin returns the typed machine that m is or wraps, or nil.
+// typedWithin unwraps m until it finds a state machine of package typed. It returns nil if there is none.
 func typedWithin(m fsm.StateMachine) fsm.StateMachine {
 	switch outer := m.(type) {
 	case typedMachine:
@@ -42,8 +42,8 @@ func typedWithin(m fsm.StateMachine) fsm.StateMachine {
 	return nil
 }
 
-// withoutKeys returns a copy of each command that has an idempotency key, with the key removed. Repeating such a
-// command with its key would not change the state.
+// withoutKeys returns a copy of each command that has an idempotency key, with the key removed. The copies can be
+// submitted again as load, whereas the originals would be ignored as duplicates.
 func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 	if t, ok := m.(typedMachine); ok {
 		for _, cmd := range commands {
@@ -55,8 +55,9 @@ func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 	return all
 }
 
-// withAlarms wraps a command generator so that about every fourth command fires one of the state machine's alarms, if
-// that alarm is due. Simulated members don't fire alarms by themselves.
+// withAlarms wraps a command generator so that it also generates the commands of the application's alarms (the timers
+// of package typed). Simulated members don't propose those by themselves. About every fourth command is an alarm, which
+// has an effect only if it is due.
 func withAlarms(m fsm.StateMachine, command func(*rand.Rand) []byte) func(*rand.Rand) []byte {
 	t, ok := m.(typedMachine)
 	if !ok || len(t.TypedAlarms()) == 0 {
@@ -79,7 +80,8 @@ func versionOf(m fsm.StateMachine) uint32 {
 	return 0
 }
 
-// fieldsOf returns the value that has the user's fields: the state of a typed machine, or else m itself.
+// fieldsOf returns the value to inspect when states are compared field by field. That is the application's state if m
+// comes from package typed, and otherwise m itself.
 func fieldsOf(m fsm.StateMachine) any {
 	if t, ok := m.(typedMachine); ok {
 		return t.TypedState()
@@ -106,7 +108,7 @@ func commandText(m fsm.StateMachine, cmd []byte) string {
 	return name
 }
 
-// resultText returns the result of a command as [text].
+// resultText formats the result of a command as a string, for comparisons and failure messages.
 func resultText(m fsm.StateMachine, cmd []byte, result any) string {
 	if t, ok := m.(typedMachine); ok {
 		result = t.TypedResult(cmd, result)

@@ -10,16 +10,16 @@ import (
 // differ from those of most zones. When virtual time begins, at midnight UTC, its date differs too.
 var farZone = time.FixedZone("far", -(9*60+30)*60)
 
-// canSetTimeZone reports whether a test may change time.Local. That requires that the test is not parallel, and that
-// the race detector is off, which would report any goroutine that reads the clock.
+// canSetTimeZone reports whether the test may change the global time.Local. A parallel test may not. Nor may a test
+// under the race detector, because the write would race with every goroutine that reads the clock.
 func canSetTimeZone(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // Setenv panics in a parallel test
 	t.Setenv(seedVariable, os.Getenv(seedVariable))
 	return !raceDetector
 }
 
-// dependsOnZone replays the log as on a machine in another zone. That changes time.Local, which
-// belongs to the whole process.
+// dependsOnZone checks that the log gives the same results in another time zone. It temporarily changes time.Local,
+// which affects the whole process.
 func (c *checker) dependsOnZone(first *replayRun) string {
 	if !c.canSetZone {
 		return ""
@@ -29,8 +29,8 @@ func (c *checker) dependsOnZone(first *replayRun) string {
 	time.Local = farZone
 	far := c.replay(1)
 	if far.state != first.state && fieldDifference(first.machine, far.machine) == "" {
-		// No field differs, so the snapshots may only write the same instants with other zone offsets. Treat them as
-		// equal.
+		// The snapshots differ, but all fields are equal. Presumably the same timestamps were just encoded with another
+		// zone offset, so treat the states as equal.
 		far.state = first.state
 	}
 	if d := c.differ(first, far, 0); d != "" {
