@@ -7,10 +7,10 @@ import (
 	"runtime"
 )
 
-// A log keeps working on a full disk because it preallocates its space. That does not help on a copy-on-write file
-// system, where every append needs new blocks.
+// This file deals with copy-on-write file systems. The Raft log preallocates its files, so that it keeps working on a
+// full disk. Copy-on-write defeats that, because even a write to preallocated space needs new blocks.
 
-// CreateInPlace is like files.Create, for a file whose blocks will be overwritten; see [OverwriteInPlace].
+// CreateInPlace creates a file, and disables copy-on-write for it where that is possible; see [OverwriteInPlace].
 func CreateInPlace(files FS, name string) (File, error) {
 	f, err := files.Create(name)
 	if o, ok := f.(osFile); ok {
@@ -28,7 +28,7 @@ func WhyCopiedIn(files FS, name string) string {
 	if err != nil {
 		return ""
 	}
-	defer func() { _ = f.Close() }() // nothing was written
+	defer func() { _ = f.Close() }()
 	return WhyCopied(f)
 }
 
@@ -39,7 +39,8 @@ func WarnIfCopied(log *slog.Logger, name, why string) {
 		return
 	}
 	level := slog.LevelWarn
-	if runtime.GOOS == "darwin" { // don't warn: this affects every Mac, and few Macs run a service
+	// Log only at level Info on macOS. Every Mac has a copy-on-write file system, and few Macs run production services.
+	if runtime.GOOS == "darwin" {
 		level = slog.LevelInfo
 	}
 	log.Log(context.Background(), level, "log store: every write needs new disk space here, so on "+

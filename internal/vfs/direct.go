@@ -5,17 +5,19 @@ import (
 	"io"
 )
 
-// DirectFS is an [FS] that may support direct I/O, which bypasses the page cache. OpenDirect is not a method of FS,
-// because a wrapper that embeds an FS to observe writes would inherit it, and miss the direct writes.
+// DirectFS is an [FS] that may support direct I/O, which bypasses the page cache.
+//
+// It is a separate interface for the sake of wrappers that embed an FS to intercept writes. If they inherited
+// OpenDirect, direct writes would bypass them.
 type DirectFS interface {
 	// OpenDirect opens an existing file for direct writes, which are visible through the file's other handles. It
 	// fails with errors.ErrUnsupported if the file system has no direct I/O, or does not overwrite in place.
 	OpenDirect(name string) (DirectFile, error)
 }
 
-// UsedElsewhere reports whether a file that the caller has closed may have another hard link or be open elsewhere.
-// Overwriting such a file would change data that another program reads. It returns false unless files is the
-// operating system's [DirectFS].
+// UsedElsewhere reports whether the named file may have another hard link, or be open elsewhere. Overwriting such a
+// file would change data that another program reads. The caller must have closed the file. The check needs the real
+// file system with [DirectFS] support; otherwise the result is false.
 func UsedElsewhere(files FS, name string) bool {
 	f, ok := files.(interface{ usedElsewhere(name string) bool })
 	return ok && f.usedElsewhere(name)
@@ -26,9 +28,11 @@ type DirectFile interface {
 	io.Closer
 	// BlockBytes returns the size of a block.
 	BlockBytes() int64
-	// WriteBlocks writes size bytes at offset: first head, then data, then zeros. Offset and size must be multiples
-	// of the block size. After errors.ErrUnsupported or ErrNoSpace, the caller may write the bytes through a [File]
-	// instead. Any other error must be treated like a failed sync, and not retried.
+	// WriteBlocks writes the concatenation of head and data at offset, padded with zeros to the given size. Offset and
+	// size must be multiples of the block size.
+	//
+	// After errors.ErrUnsupported or ErrNoSpace, the caller may write the bytes through a [File] instead. Any other
+	// error must be treated like a failed sync, and not retried.
 	WriteBlocks(offset, size int64, head, data []byte) error
 }
 
@@ -45,7 +49,8 @@ func Prefetch(f File, offset, size int64) {
 	}
 }
 
-// zeros is never written, so it occupies no physical memory.
+// zeros is the source buffer for filling files with zeros. It is never modified, so the operating system allocates no
+// physical memory for it.
 var zeros [512 << 10]byte
 
 // WriteZeros writes zeros from one offset to another.
@@ -67,10 +72,11 @@ func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	}
 	f, err := direct.OpenDirect(name)
 	if err != nil {
-		// Whatever the cause, such as a lack of file descriptors, let the caller fall back to ordinary writes.
+		// Report any failure to open the file as ErrUnsupported, so that the caller falls back to ordinary writes.
 		return errors.ErrUnsupported
 	}
-	defer func() { _ = f.Close() }() // direct writes are already durable
+	// An error from Close can be ignored, because direct writes are durable when they return.
+	defer func() { _ = f.Close() }()
 	if block := f.BlockBytes(); offset%block != 0 || size%block != 0 {
 		return errors.ErrUnsupported
 	}
@@ -86,8 +92,8 @@ func Zero(f File, from, to int64) error {
 		if err := r.zeroRange(aligned, to-aligned); err == nil {
 			to = aligned
 		} else if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, ErrNoSpace) {
-			// Return only unexpected errors. On a full disk, fall back to WriteZeros, because overwriting needs no new
-			// space.
+			// This is a real I/O error. ErrUnsupported and ErrNoSpace instead fall through to WriteZeros, which works
+			// on a full disk because it only overwrites.
 			return err
 		}
 	}

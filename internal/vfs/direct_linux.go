@@ -11,8 +11,8 @@ import (
 	"unsafe"
 )
 
-// directBlock is a multiple of the sector size of nearly every disk. On other disks, the first direct write fails as
-// unsupported.
+// directBlock is the alignment of direct I/O. It is a multiple of the sector size of nearly every disk. If a disk needs
+// a different alignment, the first direct write fails with errors.ErrUnsupported.
 const directBlock = 4096
 
 // OpenDirect supports only ext4 and XFS, including under a container's overlay. Copy-on-write file systems gain
@@ -26,7 +26,7 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 	if kind == ext4 || kind == xfs || kind == overlay && !onBtrfs(f) && WhyCopied(f) == "" {
 		return osDirect{f}, nil
 	}
-	_ = f.Close() // nothing was written
+	_ = f.Close()
 	return nil, errors.ErrUnsupported
 }
 
@@ -37,7 +37,7 @@ func (osFS) usedElsewhere(name string) bool {
 	if err != nil {
 		return true
 	}
-	defer func() { _ = syscall.Close(fd) }() // nothing was written
+	defer func() { _ = syscall.Close(fd) }()
 	var stat syscall.Stat_t
 	if syscall.Fstat(fd, &stat) != nil || stat.Nlink != 1 {
 		return true
@@ -64,7 +64,8 @@ func (osDirect) BlockBytes() int64 { return directBlock }
 // blockBuffers pools block-aligned buffers, so that an idle log needs no buffer of its own.
 var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// zeroBlocks is never written, so unlike a cleared buffer it occupies no physical memory.
+// zeroBlocks is the source buffer for writing zeros with direct I/O, with an extra block for alignment. It is never
+// modified, so the operating system allocates no physical memory for it.
 var zeroBlocks [len(zeros) + directBlock]byte
 
 // aligned returns the part of b that begins at its first block-aligned address.
@@ -102,8 +103,8 @@ func (o osFile) prefetch(offset, size int64) {
 	})
 }
 
-// zeroRange is supported only on ext4. XFS frees the range and then allocates it again, so on a full disk another
-// program could take the space in between.
+// zeroRange zeroes a range of the file with fallocate, but only on ext4. XFS would free the range and then allocate it
+// again, so on a full disk another program could take the space in between.
 func (o osFile) zeroRange(offset, size int64) error {
 	if fsTypeOf(o.f) != ext4 {
 		return errors.ErrUnsupported

@@ -7,9 +7,10 @@ import (
 	"sync"
 )
 
-// Lazy returns an FS that creates dir only together with its first subdirectory. Until then, dir appears empty. The FS
-// is meant for one of many stores below a directory that this process has already locked, so its Lock does nothing. An
-// unused store therefore creates no files.
+// Lazy returns an FS that postpones creating dir until a subdirectory is created in it. Until then, dir appears empty.
+// A store that is never used thus leaves nothing on disk.
+//
+// Lock does nothing on the returned FS, so the process must already have locked a directory above dir.
 func Lazy(files FS, dir string) FS { return &lazy{FS: files, dir: dir} }
 
 type lazy struct {
@@ -31,8 +32,9 @@ func (l *lazy) MkdirAll(dir string) error {
 	return l.syncParents()
 }
 
-// syncParents makes the names of l.dir and its parent durable. MkdirAll does not sync directories that already exist,
-// and another store or a killed process may have just created them.
+// syncParents syncs the two directories above l.dir, so that l.dir survives a power loss. MkdirAll is not enough,
+// because it syncs only the directories that it creates. Another store, or a process that was killed, may have created
+// them without syncing yet.
 func (l *lazy) syncParents() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

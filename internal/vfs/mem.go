@@ -334,7 +334,7 @@ func (d *memDir) Close() error {
 	return nil
 }
 
-// Lock takes the lock name. A crash releases it.
+// Lock acquires the lock with the given name. A simulated crash releases it.
 func (m *Mem) Lock(name, holder string) (Lock, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

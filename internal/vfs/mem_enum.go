@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Watch is a [Mem] that calls Before ahead of each operation that changes something. These are all the points at
-// which a power loss can have a new outcome.
+// Watch is a [Mem] that calls the hook Before ahead of each operation that modifies or syncs the file system. By
+// simulating a power loss in the hook, a test covers every possible crash point.
 type Watch struct {
 	*Mem
 	Before func(op Op, name string)
@@ -145,13 +145,12 @@ func (f watchFile) WriteBack(offset, size int64) error {
 	return f.File.WriteBack(offset, size)
 }
 
-// PowerLosses calls f with every state in which a power loss could leave the file system now. There is one state for
-// each subset of the unsynced changes to sectors, sizes and names. f also gets a string with one digit per change,
-// which is 1 if the change has survived. m itself is not modified.
+// PowerLosses calls f with a copy of the file system for every state that a power loss could leave behind now. There is
+// one state for each subset of the unsynced changes to sectors, sizes and names. f also gets a string with one digit
+// per change, which is 1 if the change has survived. m itself is not modified.
 //
-// The parameter full limits the exhaustive search. With more unsynced changes than that, PowerLosses tries only a
-// deterministic sample, and returns false. The map seen collects the hashes of the visited states, so that none is
-// visited twice.
+// If the number of unsynced changes exceeds the limit "full", PowerLosses tries only a deterministic sample of the
+// states, and returns false. It records a hash of each state in the given map, and skips states that are already there.
 func (m *Mem) PowerLosses(
 	full int, seen map[uint64]bool, f func(after *Mem, kept string),
 ) (complete bool) {
@@ -179,8 +178,8 @@ func (m *Mem) PowerLosses(
 		}
 		return true
 	}
-	// There are too many subsets to try them all. For each k, keep the changes before k, those from k on, only change
-	// k, and all except change k.
+	// There are too many subsets of the unsynced changes to try them all. Try every prefix, every suffix, each change
+	// alone, and all changes but one. Then try some random subsets.
 	for k := range n + 1 {
 		try(func(i int) bool { return i < k })
 		try(func(i int) bool { return i >= k })
@@ -221,9 +220,9 @@ func b2i(b bool) int {
 	return 0
 }
 
-// unsynced counts the changes that are not durable, in all nodes that may exist after a power loss. If keep is not
-// nil, unsynced also simulates that power loss: it calls keep for each change, in a fixed order, to decide whether
-// the change survives.
+// unsynced counts the unsynced changes in n and in all files and directories that may be below n after a power loss. If
+// the callback is not nil, unsynced also simulates the power loss. It calls keep() for each change, in a fixed order,
+// to decide whether the change survives.
 func (n *memNode) unsynced(keep func() bool, seen map[*memNode]bool) (count int) {
 	if n == nil || seen[n] {
 		return 0

@@ -8,24 +8,29 @@ import (
 // Op is a kind of operation. [Mem] counts operations and injects faults by kind.
 type Op uint8
 
-// These are the kinds of operation. The comment beside a kind lists the methods that it covers. The kinds up to
-// OpSyncDir modify the file system.
+// These are the kinds of file system operation. The order matters: the kinds up to and including OpSyncDir count as
+// modifications.
 const (
-	OpCreate Op = iota // Create, Link and MkdirAll
+	// OpCreate is a call of Create, Link or MkdirAll.
+	OpCreate Op = iota
 	OpRename
 	OpRemove
-	OpWrite    // WriteAt
-	OpTruncate // Truncate and Allocate
+	// OpWrite is a call of WriteAt.
+	OpWrite
+	// OpTruncate is a call of Truncate or Allocate.
+	OpTruncate
 	OpSync
 	OpSyncData
 	OpSyncDir
-	OpOpen // Open and Lock
-	OpRead // ReadAt and Size
+	// OpOpen is a call of Open or Lock.
+	OpOpen
+	// OpRead is a call of ReadAt or Size.
+	OpRead
 	OpList
 	opKinds
 )
 
-// String returns the operation in a word.
+// String returns the name of the operation, such as "rename".
 func (o Op) String() string {
 	return [...]string{"create", "rename", "remove", "write", "truncate", "sync", "sync data",
 		"sync directory", "open", "read", "list", "unknown"}[min(o, opKinds)]
@@ -47,8 +52,8 @@ type fault struct {
 	err error
 }
 
-// begin counts an operation, and returns the error with which it must fail. The caller holds the
-// lock.
+// begin is called at the start of every operation. It increments the counter for op, and returns an error if an
+// injected fault or crash is due. The caller holds m.mu.
 func (m *Mem) begin(op Op, name string) error {
 	m.counts[op]++
 	if m.stop > 0 && (m.changes() >= m.stop) {
@@ -70,7 +75,7 @@ func (m *Mem) changes() (n uint64) {
 	return n
 }
 
-// Changes returns how many operations that change something have begun; see [Op].
+// Changes returns how many modifying operations, such as writes, renames and syncs, have been attempted.
 func (m *Mem) Changes() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,8 +98,8 @@ func (m *Mem) Crash(keep Keep) {
 	m.kill()
 }
 
-// Kill ends the process, not the machine. It is like Crash, but all written data stays; what was
-// not synced can still be lost in a later Crash.
+// Kill simulates a crash of the process while the machine keeps running. It is like [Mem.Crash], but loses no data.
+// Unsynced data stays unsynced, and can still be lost in a later Crash.
 func (m *Mem) Kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -24,15 +24,15 @@ type extent struct {
 	size    int64
 }
 
-// memContent is the durable and the current content of a file, and the changes from one to the
-// other.
+// memContent is the content of an in-memory file. It has the version that survives a power loss, the version that
+// readers see, and the list of unsynced changes.
 type memContent struct {
 	durable, now extent
 	pending      []change
 }
 
-// change is an unsynced change to a file. It sets the content of sector number at or, if at is negative, the file's
-// size.
+// change is an unsynced change to a file. If change.at is negative, it sets the file's size. Otherwise it replaces the
+// sector with that index.
 type change struct {
 	at   int
 	to   *sector
@@ -135,8 +135,8 @@ func (c *memContent) sync() {
 	c.pending = c.pending[:0]
 }
 
-// crash applies the loss of power. If several changes to one sector survive, the last one wins, so
-// that a sector always shows content that it really had.
+// crash simulates a power loss for one file. If several unsynced writes to a sector survive, the last one wins, so that
+// a sector never ends up with a mixture of writes.
 func (c *memContent) crash(keep Keep, rng *rand.Rand) {
 	for _, ch := range c.pending {
 		if keep == KeepAll || keep == KeepSome && rng.Uint64()&1 == 1 {
@@ -250,14 +250,15 @@ func (f *memFile) Allocate(size int64) error {
 	return nil
 }
 
-// Sync makes the content and the size durable. If an injected fault makes it fail, it forgets the pending changes.
-// Readers still see them, but no later sync writes them, as with kernels that mark pages clean after an error.
+// Sync makes the file's content and size durable. If Sync fails because of an injected fault, the unsynced changes stay
+// visible to readers, but no later Sync makes them durable. That imitates kernels that mark dirty pages clean after a
+// write error.
 func (f *memFile) Sync() error { return f.syncAs(OpSync) }
 
-// SyncData does the same as Sync, and is counted separately.
+// SyncData is like Sync, but counts as OpSyncData for statistics and fault injection.
 func (f *memFile) SyncData() error { return f.syncAs(OpSyncData) }
 
-// WriteBack is counted as SyncData, and fails in the same way, but it makes nothing durable.
+// WriteBack makes nothing durable. For statistics and fault injection, it counts as a call of SyncData.
 func (f *memFile) WriteBack(int64, int64) error {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()
@@ -282,7 +283,7 @@ func (f *memFile) beginSync(op Op) error {
 	return err
 }
 
-// Size returns the size as written.
+// Size returns the file's current size, including unsynced writes.
 func (f *memFile) Size() (int64, error) {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()

@@ -6,14 +6,15 @@ import (
 	"slices"
 )
 
-// memNames is a directory: the durable and the current names, and the changes from one to the
-// other, in order.
+// memNames is the content of an in-memory directory. It has the entries that survive a power loss, the entries that
+// readers see, and the ordered list of unsynced changes.
 type memNames struct {
 	durable, now map[string]*memNode
 	pending      []nameChange
 }
 
-// nameChange adds a name of a node (to), removes one (from), or does both at once.
+// nameChange is an unsynced change to a directory. It creates the entry named "to", removes the entry named "from", or
+// does both for a rename.
 type nameChange struct {
 	from, to string
 	node     *memNode

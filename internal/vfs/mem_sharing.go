@@ -31,7 +31,6 @@ func (m *Mem) checkClosed(op Op, names ...string) error {
 // inUse reports whether the named file, or a file or lock below it, is open. It ignores open directories, because on
 // Windows OpenDir opens no handle.
 func (m *Mem) inUse(name string) bool {
-	// node is nil if the file does not exist.
 	node, _ := m.find(name)
 	for handle := range m.open {
 		if f, ok := handle.(*memFile); ok && (f.node == node || within(f.name, name)) {

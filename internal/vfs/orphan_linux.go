@@ -2,9 +2,9 @@ package vfs
 
 import "syscall"
 
-// Orphaned implements Orphanable. The kernel grants a write lease (F_SETLEASE) only to a file's sole user. That
-// proves nothing on a stacked file system such as an overlay, where a memory mapping references the underlying file
-// instead.
+// Orphaned implements Orphanable. It requests a write lease (F_SETLEASE), which the kernel grants only if nobody else
+// has the file open or mapped. It trusts the lease only on known file systems. On overlayfs, for example, a memory
+// mapping refers to the underlying file, and would go unnoticed.
 func (o osFile) Orphaned() (sole bool) {
 	if kind := fsTypeOf(o.f); kind != ext4 && kind != xfs && kind != btrfs && kind != tmpfs {
 		return false

@@ -49,8 +49,8 @@ func (osFS) Open(name string) (File, error) { return open(name, os.O_RDWR) }
 
 func (osFS) OpenRead(name string) (File, error) { return open(name, os.O_RDONLY) }
 
-// Link rejects symbolic links, because a hard link to a symbolic link would not preserve the content. On Windows it
-// rejects read-only files, which can't be synced there.
+// Link creates a hard link. It rejects a source that is a symbolic link, because linking to that would not keep the
+// target's data alive. On Windows it also rejects read-only files, which can't be synced there.
 func (osFS) Link(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
@@ -121,7 +121,9 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	if err == nil {
 		_, err = f.WriteAt(text, 0)
 	}
-	if err != nil && !IsFull(err) { // a full disk is tolerated, because the text only improves an error message
+	// Keep the lock even if the disk is too full to write the holder's name into the lock file. That name is used only
+	// in error messages.
+	if err != nil && !IsFull(err) {
 		return nil, errors.Join(wrapShortage(err), unlockFile(f))
 	}
 	return osLock{f}, nil
@@ -225,8 +227,8 @@ func wrapShortage(err error) error {
 	return err
 }
 
-// wrapFileError is like wrapShortage, for an error from an open file. It also strips the file's name, because the
-// file may have been renamed since it was opened.
+// wrapFileError converts an error from an open file, so that it matches ErrNoSpace, ErrNoFiles or ErrFileOpen where
+// appropriate. It also strips the file's name, because the file may have been renamed since it was opened.
 func wrapFileError(err error) error {
 	var named *fs.PathError
 	if errors.As(err, &named) {

@@ -59,7 +59,8 @@ func (readOnly) Lock(name, _ string) (Lock, error) {
 
 // lockedBy returns [ErrLocked] with the holder of the lock, as far as that can be found out.
 func lockedBy(name string) error {
-	// If a shared lock succeeds, only readers hold the lock. The file still names the last writer, so ignore its text.
+	// If a shared lock can be taken, only readers hold the lock. Don't report the holder named in the lock file,
+	// because that is a writer from the past.
 	if f, err := lockFileForReading(name); err == nil {
 		_ = unlockFile(f)
 		return fmt.Errorf("%w by a program that reads the directory", ErrLocked)

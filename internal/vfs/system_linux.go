@@ -33,8 +33,8 @@ func statFS(f *os.File) (s syscall.Statfs_t) {
 	return s
 }
 
-// onBtrfs reports whether f is on btrfs, directly or under an overlay. An overlay hides the type of the underlying file
-// system, but not its inode count, which among disk file systems is 0 only on btrfs.
+// onBtrfs reports whether f is on btrfs, directly or through overlayfs. Overlayfs hides the type of the underlying file
+// system, but passes on its total inode count. btrfs is the only disk file system that reports a count of 0.
 func onBtrfs(f *os.File) bool {
 	s := statFS(f)
 	return fsType(s.Type) == btrfs || fsType(s.Type) == overlay && s.Files == 0
@@ -73,8 +73,8 @@ func WhyCopied(f *os.File) string {
 	switch shared, err := sharesBlocks(f); {
 	case shared:
 		return "the file shares its blocks with a copy, or with a snapshot of the file system"
-	// The FIEMAP ioctl has failed, so the file system under the overlay is not ext4, XFS or btrfs. It may be
-	// copy-on-write.
+	// Overlayfs hides the type of the underlying file system. It can't be ext4, XFS or btrfs, because they support the
+	// FIEMAP ioctl that has just failed. So assume that it may be copy-on-write.
 	case err != nil && kind == overlay:
 		return "the file system below this overlay may copy on write"
 	}

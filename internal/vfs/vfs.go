@@ -33,17 +33,19 @@ type FS interface {
 	Remove(name string) error
 	// List returns the base names in dir, sorted.
 	List(dir string) ([]string, error)
-	// SyncDir makes the names in dir durable. It needs a file descriptor; see OpenDir.
+	// SyncDir makes the creation, renaming and removal of files in dir durable. It opens dir, and so fails if the
+	// process is out of file descriptors. To avoid that, call OpenDir in advance.
 	SyncDir(dir string) error
-	// OpenDir opens a directory, which can then be synced without further descriptors.
+	// OpenDir opens a directory, so that it can be synced later even if the process has run out of file descriptors.
 	OpenDir(dir string) (Dir, error)
 	// Free returns how many bytes can still be written to files in dir. A quota may allow less. It fails with
 	// errors.ErrUnsupported if the system does not report free space.
 	Free(dir string) (int64, error)
-	// Lock locks the file name for this process, and writes holder into it. While another process or another Lock
-	// call holds the lock, it fails with ErrLocked and names that holder. Close releases the lock, and so does the
-	// end of the process. Lock does not follow a symbolic link, which would let the link's creator have any file
-	// overwritten.
+	// Lock takes an exclusive lock on the named file, and writes the holder's description into the file. If the lock is
+	// already held, even by this process, Lock fails with ErrLocked and names the current holder. Close releases the
+	// lock, and so does the end of the process.
+	//
+	// Lock does not follow a symbolic link, because a planted link could make it overwrite any file.
 	Lock(name, holder string) (Lock, error)
 }
 
@@ -69,7 +71,7 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Size returns the file's size in bytes.
+	// Size returns the file's current size in bytes, including unsynced writes.
 	Size() (int64, error)
 	// Truncate sets the size in bytes. New bytes read as zeros.
 	Truncate(size int64) error
