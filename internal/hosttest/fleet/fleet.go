@@ -31,7 +31,7 @@ type Fleet struct {
 	// Addrs overrides the addresses of processes. The default is the process's ID followed by ":1".
 	Addrs map[raft.PeerID]string
 
-	// The following hooks may be nil.
+	// Zone returns the availability zone of a process. Like the hooks below, it may be nil.
 	Zone       func(raft.PeerID) string
 	BeforeHost func(*node.HostOptions)
 	// BeforeReplica is called before a replica starts, and may change its options and its state machine. If it returns
@@ -47,7 +47,7 @@ type Fleet struct {
 	processes map[raft.PeerID]*Process // only the running processes
 }
 
-// Process is one run of a Host.
+// Process is a simulated process that runs one node.Host. A restart creates a new Process.
 type Process struct {
 	*node.Host
 	fleet   *Fleet
@@ -164,7 +164,8 @@ func (f *Fleet) Process(id raft.PeerID) *Process {
 	return f.processes[id]
 }
 
-// StartReplica starts a replica with a new [State]. It is the process's admin.Replicas.Start.
+// StartReplica starts a member of a group in this process, with an empty [State] as its state machine. The process's
+// admin handler also calls it to create replicas.
 func (p *Process) StartReplica(o node.Options) (*node.Node, error) {
 	s := &State{}
 	o.StateMachine, o.Snapshot = s, node.SnapshotPolicy{Entries: 20, TrailingEntries: 1}
@@ -234,7 +235,8 @@ func (f *Fleet) Holders(g raft.GroupID) []raft.PeerID {
 	})
 }
 
-// Apply applies a command through the leader. It retries for up to a minute, while that is safe.
+// Apply applies a command through the leader. It retries for up to a minute, but only after errors which guarantee that
+// the command was not appended.
 func (f *Fleet) Apply(g raft.GroupID, command string) error {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
@@ -252,7 +254,7 @@ func (f *Fleet) Apply(g raft.GroupID, command string) error {
 	}
 }
 
-// Read returns all commands of a group, as one of its replicas has them after a linearizable read.
+// Read does a linearizable read of group g on the given process, and returns all commands that have been applied there.
 func (f *Fleet) Read(id raft.PeerID, g raft.GroupID) ([]string, error) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
