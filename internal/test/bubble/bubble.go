@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Parallel is t.Parallel for a test that calls [Test]. Under the race detector it does nothing: a
-// bubble would starve the tests that run beside it in real time, on the same processor.
+// Parallel is t.Parallel for a test that calls [Test]. Under the race detector it does nothing, because Test then sets
+// GOMAXPROCS to 1, which would starve other tests that run in parallel.
 func Parallel(t *testing.T) {
 	if !raceDetector {
 		t.Parallel()

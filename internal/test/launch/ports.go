@@ -52,8 +52,8 @@ func reserve(t testing.TB, addr string) error {
 }
 
 func checkFree(addr string) error {
-	// Between fork and exec, a child process has copies of all sockets. A copy of this listener would keep the port
-	// busy, so wait until no process is being started.
+	// Don't open the probing listener while a child process is being started. Between fork and exec the child has
+	// copies of all sockets, and its copy would keep the port busy.
 	starting.Lock()
 	defer starting.Unlock()
 	l, err := net.Listen("tcp", addr)

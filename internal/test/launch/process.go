@@ -27,7 +27,8 @@ type Process struct {
 	logFile string
 	cmd     *exec.Cmd
 	ended   chan struct{}
-	exit    error // set before ended is closed
+	// exit is the result of cmd.Wait. It may be read once the channel p.ended is closed.
+	exit error
 }
 
 // Self returns a command that runs the test binary, with these additions to the environment.

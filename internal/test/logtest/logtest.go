@@ -28,7 +28,7 @@ func Logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
 }
 
-// output guards the output of a test, which panics if it is written to after the test has ended.
+// output wraps t.Output, and discards writes after the test has ended. Writing to t.Output at that point would panic.
 type output struct {
 	mu sync.Mutex
 	to io.Writer

@@ -1,6 +1,7 @@
-// Package slow keeps tests that take more than a quarter of a second out of "go test ./...".
+// Package slow keeps tests that take more than a quarter of a second out of a plain "go test ./...".
 //
-// Such tests run with the long tests. They are still short enough for the race detector, and need no special name.
+// Such tests run if JRAFT_LONG is set, or if they are selected with -run. They may have any name, and should still be
+// fast enough to run under the race detector.
 package slow
 
 import (
@@ -18,9 +19,9 @@ func Test(t *testing.T) {
 	}
 }
 
-// Named skips the tests that match pattern under the same conditions as [Test]. It is for examples and for tests that
-// the manual quotes, which should not show users a call of Test. Call it in TestMain with a string literal, because
-// .ci/steps.sh reads the pattern from the source.
+// Named marks the tests whose names match pattern as slow, as if each of them called [Test]. Use it for examples and
+// for tests that appear in the manual, where that call would distract readers. Call it in TestMain with a string
+// literal, because .ci/steps.sh reads the pattern from the source.
 func Named(pattern string) {
 	flag.Parse()
 	if skip := flag.Lookup("test.skip").Value; !wanted() && skip.String() == "" {
