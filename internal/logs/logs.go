@@ -1,5 +1,4 @@
-// Package logs has the logger that is used when the application sets none, and the queue in
-// front of the logger of a Host.
+// Package logs provides the library's default logger, and a queue that makes logging asynchronous and rate-limited.
 package logs
 
 import (

@@ -15,7 +15,8 @@ const (
 	window = 10 * time.Second
 
 	maxQueued = 4096 // limits the lines in the queue
-	maxKinds  = 256  // limits the distinct messages that are counted; all further messages share one count
+	// maxKinds limits how many distinct log messages are rate-limited separately. All further messages share one limit.
+	maxKinds = 256
 )
 
 // Queue passes log lines to a handler in a background goroutine, so that a slow handler never blocks the caller. The
@@ -23,10 +24,12 @@ const (
 type Queue struct {
 	to slog.Handler
 
-	mu      sync.Mutex
-	lines   []line
-	kinds   map[string]*kind
-	drained chan struct{} // closed when the goroutine ends; nil while it is not running
+	mu    sync.Mutex
+	lines []line
+	kinds map[string]*kind
+	// drained is closed when the background goroutine has written all queued lines, and exits. It is nil while that
+	// goroutine is not running.
+	drained chan struct{}
 	closed  bool
 }
 
@@ -35,9 +38,11 @@ type line struct {
 	from *queued
 }
 
-// kind counts the lines that have the same message during one window.
+// kind is the rate limiter's state for one log message. It counts the lines that were logged and dropped in the current
+// time window.
 type kind struct {
-	level           slog.Level // the highest level among these lines
+	// level is the highest level at which the message has occurred in the current time window.
+	level           slog.Level
 	passed, omitted int
 	end             *time.Timer
 }
@@ -80,7 +85,8 @@ func (q *Queue) kindOf(r *slog.Record) *kind {
 	return k
 }
 
-// endWindow logs how many lines with this message were omitted, and resets their count.
+// endWindow ends the rate-limiting period of a log message. It logs how many repetitions were dropped, and resets the
+// counts.
 func (q *Queue) endWindow(message string) {
 	k := q.kinds[message]
 	if k == nil {
@@ -119,7 +125,8 @@ func (q *Queue) run() {
 	}
 }
 
-// take returns the queued lines. If there are none, the calling goroutine must exit.
+// take removes and returns all queued lines. If there are none, it marks the background goroutine as stopped, and that
+// goroutine must exit.
 func (q *Queue) take() (lines []line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -150,8 +157,8 @@ func (q *Queue) Close() {
 	}
 }
 
-// queued is a slog.Handler that writes to a Queue. It is either the queue's root handler, or adds attributes or a
-// group to its parent.
+// queued is a slog.Handler that writes to a Queue. WithAttrs and WithGroup return a child handler, which stores the
+// added attributes or group and points to its parent.
 type queued struct {
 	queue  *Queue
 	parent *queued
