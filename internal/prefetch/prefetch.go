@@ -1,11 +1,12 @@
-// Package prefetch asks the processor to load memory before it is used.
+// Package prefetch asks the processor to load memory into its cache before the memory is used.
 //
-// With thousands of groups, a member's memory has left the processor's caches by the next time that its event loop
-// runs. The loop would then follow some twenty pointers, and stall on each. So each iteration records the addresses
-// of the member's data, and its shard prefetches all of them while it is still processing the previous member.
+// With thousands of groups, one goroutine runs the event loops of many members in rotation. By the time it returns to a
+// member, that member's data has left the cache, and following some twenty pointers would stall on each. So every
+// member keeps a list of its data's addresses. The goroutine prefetches the next member's list while it processes the
+// current member.
 //
-// It is only a hint. A list that is incomplete or outdated costs time, and changes nothing else. On
-// processors other than amd64 nothing is loaded.
+// Prefetching is only a hint, so an incomplete or outdated list costs nothing but time. The package does nothing on
+// processors other than amd64.
 package prefetch
 
 import "unsafe"
