@@ -1,11 +1,12 @@
-// Testlog lets .ci/run list the tests that were skipped, without printing the output of all others.
+// Testlog filters the output of go test, and lets CI (.ci/run) list the tests that were skipped.
 //
 //	go test -json ./... | testlog RESULTS
 //
 // prints roughly what go test prints without -json, and appends the outcome of each test to the
-// file RESULTS. With the flag -quiet, it fails if a package that passes has printed lines other than
-// through t.Log or t.Output, because they would bury the failure of any test in that package.
-// After any number of such runs,
+// file RESULTS. With the flag -quiet, it fails if a passing package prints anything without t.Log or
+// t.Output. Such noise would bury the message of a test that fails later.
+//
+// After any number of runs,
 //
 //	testlog -skipped RESULTS
 //

@@ -15,15 +15,18 @@ import (
 // and t.Output.
 var ofTesting = regexp.MustCompile(`^(    |=== |--- |PASS$|ok  \t|\?   \t|coverage: |testing: warning: no tests to run$)`)
 
-// shownLines is how many stray lines of a package are shown.
+// shownLines limits how many lines of unexpected output are reported for each package.
 const shownLines = 10
 
 var errNoise = errors.New("tests that pass have printed the lines above; give the code under test a logger that " +
 	"writes to t.Output(), see internal/test/logtest")
 
-// checkQuiet reads the events of go test -json, and reports each package that has passed but printed stray lines.
+// checkQuiet reads the output of go test -json. It reports each package whose tests have passed, but have printed
+// directly to standard output or standard error instead of using t.Log.
 func checkQuiet(events []byte, out io.Writer) (err error) {
-	unfinished := map[string]string{} // go test splits a long line into several events
+	// unfinished buffers each package's incomplete output line, because go test -json splits a long line into several
+	// events.
+	unfinished := map[string]string{}
 	stray := map[string][]string{}
 	for line := range bytes.Lines(events) {
 		var e event
