@@ -107,24 +107,27 @@ func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
 	c.addresses.Learn(id, addr, index)
 }
 
-// Looking for peers that don't answer.
+// The functions below try other addresses for peers that don't answer.
 
 func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 	c.sendAt(to, r.There, &message.Locate{ID: r.ID(salt), Addr: r.Back})
 }
 
-// onLocate replies to a Locate from any peer of the group, because this member may not know the current members.
+// onLocate answers a Locate message, with which a peer tests whether it can reach this member at an address. The sender
+// need not be in this member's configuration, which may be out of date.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 	if c.revision() == envelope.Revision0 {
-		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr}) // revision 0 would decode a Locate as an AskMembers
+		// This member emulates the oldest protocol revision, whose releases decode a Locate as an AskMembers message.
+		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr})
 		return
 	}
 	c.sendAt(from, b.Addr, &message.Located{ID: b.ID})
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// The reply may come from a copy of the peer's data directory that runs at a former address. So a member accepts
-	// the reply only from an incarnation whose vote counts. A leader must also find the other incarnations.
+	// The reply may come from a copy of the peer that still runs at a former address. So use the address only if the
+	// sender's incarnation (data directory ID) matches the configuration. A leader skips this check, because it must
+	// also find peers that have a new data directory.
 	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
@@ -159,7 +162,7 @@ func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
-		// If the peer answers at several of these addresses, the address of the latest answer is used.
+		// The caller tries all these addresses. If the peer answers at several, the latest answer wins.
 		return c.addresses.Choices(id, given.Addr, inUse, known)
 	}
 	return addresses.Routes(choices(id), choices(c.o.ID))
@@ -188,9 +191,9 @@ func (c *Core) lookFor(id raft.PeerID) {
 	}
 }
 
-// noteLeaderAddr stores the address that a leader includes in its heartbeats when it gets no replies. If this member
-// sends its replies to a different address, a copy of the leader may be running there. In that case the member
-// searches for the leader again.
+// noteLeaderAddr stores the address from a leader's heartbeat. A leader includes its address when it gets no replies.
+// If this member has been sending its replies to another address, they may be going to a copy of the leader, so it
+// tries all of the leader's addresses again.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
 	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
@@ -198,11 +201,9 @@ func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	}
 }
 
-// Checking the new addresses of a membership change.
-
 // addressCheck tries the new addresses that a membership change gives to voters.
 type addressCheck struct {
-	// round is the heartbeat round in which the check began, or 0 before then.
+	// round is the heartbeat round in which the leader began to test the new addresses, or 0 before then.
 	round   uint64
 	triedAt time.Duration
 	// found lists the members that have answered at their new addresses.
@@ -219,8 +220,9 @@ func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) 
 	return addr, false
 }
 
-// moveRoutes returns two routes to a peer's new address. The first returns to this leader's current address, and the
-// second to its new one.
+// moveRoutes returns the routes with which the leader tests the address that a peer will have after ch. The first route
+// has the leader's current address as its reply address. If ch moves the leader too, a second route has the leader's
+// new address.
 func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	there, _ := c.newAddress(ch, id)
 	now, _ := c.Address(c.o.ID)
@@ -242,9 +244,9 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresse
 	}
 }
 
-// confirmOldMove handles the reply to a Locate from a peer of protocol revision 0. Such a peer always replies to the
-// address that it already knows, so its reply can't confirm a new address for this leader. The leader's new address is
-// therefore accepted only if it equals Options.Addr.
+// confirmOldMove records that a peer of an old release (protocol revision 0) has answered the test of a new address.
+// Such a peer ignores the requested reply address, so its answer can't prove that the leader's own new address works.
+// The leader's new address is therefore accepted only if it equals Options.Addr.
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)
@@ -260,7 +262,8 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.addresses
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	unanswerable := c.revision() == envelope.Revision0 // revision 0 can't decode Located
+	// A leader that uses the oldest protocol revision can't test addresses, because it can't decode the replies.
+	unanswerable := c.revision() == envelope.Revision0
 	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}

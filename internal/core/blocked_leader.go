@@ -34,7 +34,7 @@ type blockage struct {
 	patience backoff
 }
 
-// Why a leader is blocked.
+// These errors say why a leader makes no progress although a quorum answers its heartbeats.
 var (
 	errDiskStalled   = errors.New("local disk stalled: a write does not finish; check the disk")
 	errApplyStalled  = errors.New("state machine stalled: one of its methods does not return")

@@ -25,8 +25,9 @@ import (
 //   - An entry that no message can carry is bypassed with a snapshot.
 
 const (
-	// maxOutruns is how often compaction may overtake a new voter before the membership change fails. The second
-	// install may be faster than the first, because it reuses files.
+	// maxOutruns limits how often the leader compacts entries that a new voter still needs, which forces the voter to
+	// install another snapshot. At the limit, the membership change fails. One retry is worthwhile, because it reuses
+	// files from the first snapshot and so may be faster.
 	maxOutruns = 2
 	// largeEntryBytes is the size above which an entry counts as large. It equals the size of a snapshot chunk: if a
 	// smaller entry can't be delivered, a snapshot can't be delivered either.
@@ -36,7 +37,8 @@ const (
 	maxLargeSends = 4
 )
 
-// catchUp is what a leader knows of how a peer catches up, beyond its [replicator.Progress].
+// catchUp holds a leader's measurements of whether a lagging peer is catching up. It supplements the peer's
+// [replicator.Progress].
 type catchUp struct {
 	// probeBase is added to the peer's probe numbers, which restart at 1 with every new Progress. Otherwise a late
 	// reply from before the peer was re-added could be mistaken for the reply to a new probe.
@@ -51,7 +53,8 @@ type catchUp struct {
 	// gap is how many committed entries the peer lacked at gapAt.
 	gap   raft.Index
 	gapAt time.Duration
-	// slipped is set if the gap had grown by gapAt, although the peer was receiving entries.
+	// slipped is set if the peer fell further behind between the last two measurements, although it was receiving
+	// entries.
 	slipped bool
 
 	// workedAt is when either side was last seen working on the peer's snapshot.
@@ -76,11 +79,11 @@ type largeEntry struct {
 	index raft.Index
 	bytes int
 	sends int
-	// since is when the entry was first sent.
+	// since is when the leader first sent the large entry to the peer.
 	since time.Duration
 }
 
-// Saving reports whether a snapshot of this member's state is being written.
+// Saving tells the core whether a snapshot of this member's state is being written.
 func (c *Core) Saving(now time.Duration, saving bool) {
 	c.advance(now)
 	c.saving = saving

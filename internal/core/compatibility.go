@@ -84,7 +84,8 @@ func (c *Core) noteRevision(m *raft.Message) {
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
 		if m.Envelope.Revision == envelope.Revision0 {
-			// In revision 0, these messages don't show which revision their sender understands.
+			// Record nothing. When these message types are encoded in protocol revision 0, they don't say whether the
+			// sender also understands a later revision.
 			return
 		}
 	}
@@ -99,8 +100,9 @@ func (c *Core) noteRevision(m *raft.Message) {
 	}
 }
 
-// fillsMessage reports whether entries leave no space for an envelope in their message. The size limits for commands
-// and batches predate envelopes, and can't be lowered.
+// fillsMessage reports whether the entries are so large that their message has no space for the envelope, the header
+// with the protocol revision and the group's identity. This can happen because the size limits for commands and batches
+// predate that header, and can't be lowered.
 func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	bytes := envelope.MaxBytes
 	for i := range entries {
@@ -109,8 +111,8 @@ func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
 }
 
-// addressID returns a member ID in conf that looks like an address, or "". Revision 0 rejects the characters in such
-// an ID.
+// addressID returns a member ID in conf that contains ':', '[' or ']', like a network address, or "" if there is none.
+// Old releases (protocol revision 0) reject such IDs.
 func addressID(conf *raft.Configuration) raft.PeerID {
 	for _, p := range conf.Members() {
 		if strings.ContainsAny(string(p.ID), ":[]") {
@@ -140,24 +142,25 @@ func (c *Core) checkIDs(from, to *raft.Configuration) error {
 // Members of other libraries. A group may include members of another Raft library, through a transport that speaks
 // their protocol (transport.Foreign). That protocol lacks some of our messages and fields, so in such a group:
 //
-//   - A follower refuses commands, which nobody would forward.
-//   - The log has neither sessions nor backups: state machines of the other library would take them
-//     for commands. Its entries have no time.
-//   - Whoever has won the votes of a term leads, as in the Raft paper: a member can't ask for a
-//     newer configuration than its own (see unknown_peers.go).
-//   - A member that has no leader asks for no pre-vote before an election timeout has passed. A
-//     foreign leader may grant one against itself.
+//   - A follower refuses commands, because it can't forward them.
+//   - The log has no entries for client sessions or backups, which the other library would mistake for commands.
+//     Entries have no timestamps.
+//   - A member follows any elected leader, as in the Raft paper, because it can't ask its peers whether an unknown
+//     leader is a voter (see unknown_peers.go).
+//   - A member without a leader waits a full election timeout before it requests pre-votes, because a healthy leader of
+//     the other library may grant a pre-vote, and so be deposed.
 //   - No member is added that the protocol can't describe, see transport.Foreign.
-//   - A voter does not become a learner in one step: the others can't restart from such an entry.
+//   - A voter can't become a learner in one step, because the other library can't restart from such an entry.
 //   - A member whose snapshot is damaged can't ask for another one, so it does not start.
 //
-// Everything else degrades by itself: the transport drops what the protocol can't express.
+// Other features need no special case: the transport drops the messages and fields that the protocol lacks.
 
 // errForeign is for entries that members of another library can't read.
 var errForeign = fmt.Errorf("%w: in a group with members of another library the log has neither "+
 	"sessions nor backups", raft.ErrNotAllowed)
 
-// errForeignLost is for a member whose log begins after the newest undamaged snapshot.
+// errForeignLost returns the startup error for a member that has lost state because its newest snapshot is damaged. In
+// a group with members of another Raft library, it can't request a replacement.
 func errForeignLost(usable, first raft.Index) error {
 	return fmt.Errorf("%w: the newest snapshot is damaged or missing: the state is lost after entry "+
 		"%d, and the log begins with entry %d; put the snapshot back from a copy of the directory, or "+
@@ -184,16 +187,16 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 	return c.checkPortable(from, to)
 }
 
-// Data in another library's format. A portable group stores its data in the format of another Raft library, which may
-// take it back at any moment (contrib/hashicorp). Its members speak our protocol, but nothing may
-// depend on what that library would drop or misread:
+// A portable group stores its data in the format of another Raft library, so that the user can switch back to that
+// library at any time (contrib/hashicorp). Its members speak our protocol, but must not depend on data that the other
+// library would drop or misread:
 //
-//   - Commands are plain ones: there are no sessions.
+//   - There are no client sessions.
 //   - Voters change one at a time. The other library reads a joint configuration as its new voters,
 //     which is then a single-server change (thesis §4.1).
-//   - Every data directory keeps the same incarnation, also after a rollback.
-//   - Whoever has won the votes of a term leads, as in the Raft paper: there is no list of peers
-//     with which an operator could confirm an unknown leader.
+//   - A data directory never gets a new ID (incarnation), even if it has lost entries.
+//   - A member follows any elected leader, as in the Raft paper, even one that its configuration lacks. There is no
+//     startup peer list with which an operator could confirm such a leader.
 
 var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
 	"library, which has only plain commands; to give up the way back to it, found a group from a "+
@@ -201,12 +204,12 @@ var errPortable = fmt.Errorf("%w: this group keeps its data in the format of ano
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
 
-// foundsPortable reports whether the group is stored in another library's format, and the log has only its first
-// configuration. That configuration records incarnations although there has been no leader.
+// foundsPortable reports whether the group is stored in another library's format, and the log has only its initial
+// configuration. [Core.founded] is already true for that configuration, although the group has had no leader.
 func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
 
-// checkPortable returns an error if the group is stored in another library's format, and more than one voter would
-// change.
+// checkPortable rejects a change of more than one voter if the group is stored in another Raft library's format. That
+// library supports only single-server changes.
 func (c *Core) checkPortable(from, to *raft.Configuration) error {
 	if n := addedVoters(from, to) + addedVoters(to, from); n > 1 && c.portable() {
 		return fmt.Errorf("%w: %d voters would change at once, but this group keeps its data in the "+

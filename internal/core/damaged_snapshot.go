@@ -8,22 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A member whose newest snapshot is damaged starts without part of its state, if the log no longer
-// has the entries that only that snapshot covers. It then asks the leader for a snapshot.
+// This file lets a member start although its newest snapshot is damaged, and the log no longer has the entries to
+// rebuild the state. The member asks the leader for a snapshot.
 //
-// Without this the member could not start, and one bad file would cost the group a voter, with its
-// votes and its log.
+// Without this, one bad file would cost the group a voter, with its votes and its log.
 //
-// It changes two decisions of the paper: until the member has installed a snapshot it applies nothing, and it does
-// not lead. It could neither answer reads nor offer a snapshot to a follower. But its log may be the longest, and its
-// vote needed. Then it leads until another voter is up to date, takes no commands, and hands over
-// (interim_leader.go).
+// It changes two decisions of the paper: until the member has installed a snapshot, it applies nothing and does not
+// lead. As a leader it could serve neither reads nor snapshots. The exception is when no other voter can win, because
+// this member's log is the longest. It then leads without accepting commands, brings another voter up to date, and
+// transfers leadership (interim_leader.go).
 //
-// It still votes and acknowledges entries, because neither depends on the state machine. Term and
-// vote are in the hard state, which is intact. The entries that it acknowledged are in its log, or
-// were compacted, and then they are committed. So it refuses the same candidates as before
-// (§5.4.1), and a quorum with it holds the same entries as before. If the log had still to be
-// reset to the damaged snapshot, nothing after that snapshot was acknowledged.
+// The member still votes and acknowledges entries, because neither depends on the state machine. Its term and vote are
+// intact. Each entry that it acknowledged is either in its log, or was compacted and so is committed. It therefore
+// refuses the same candidates as before (§5.4.1), and no quorum loses an entry. This also holds if it crashed between
+// receiving the snapshot and resetting its log, because it had then acknowledged nothing after the snapshot.
 
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
 func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
@@ -31,8 +29,9 @@ func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
 // suppliesState reports whether a snapshot up to i has the state that this member lacks.
 func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
 
-// start returns the snapshot that the log follows. Normally that is the snapshot in usable. If the log begins after
-// that snapshot, start describes the damaged snapshot instead, whose last entry and configuration are still known.
+// start returns the metadata of the snapshot from which the log continues at startup. Normally that is the newest
+// undamaged snapshot, which the caller passes in. If the log was compacted beyond that snapshot, start returns the last
+// entry and configuration of the damaged snapshot, as far as they are known.
 func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
 	if s.Base.Index <= usable.Last.Index {
 		return usable
@@ -89,14 +88,15 @@ func (c *Core) saveAgain() {
 	}
 }
 
-// A lost configuration. The configuration at the base of the log is stored only in snapshots. If no snapshot that
-// reaches the base has a readable manifest, the member is left with an older configuration, or none. An older
-// configuration still identifies the group, and names peers to ask. But the member must not use it to count votes: a
-// majority of former voters may be a minority of the present ones (§6).
+// A damaged snapshot can also cost a member its configuration, because a compacted configuration is stored only in
+// snapshot manifests. The member is then left with an older configuration, or none. An older one still identifies the
+// group, and names peers to ask. But the member must not count votes with it: a majority of the former voters may be a
+// minority of the present ones (§6).
 //
-// So the member does not campaign until it learns its configuration again: from a later entry, from the leader's
-// snapshot, or from a voter whose last entry is in this member's log. The last source suffices whenever the member
-// must be an interim leader, because a voter with a still shorter log needs the state that this member lacks.
+// So the member does not campaign until it learns the configuration again: from a later entry, from the leader's
+// snapshot, or from a voter whose last entry is in this member's log. Without a leader only such a voter can help, and
+// that is enough. This member would lead only to bring another voter up to date, and a voter that is even further
+// behind would need a snapshot, which this member can't send.
 
 // losesConfiguration reports whether no snapshot records the configuration at the base of the log.
 func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {

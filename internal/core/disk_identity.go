@@ -24,30 +24,36 @@ import (
 //   - A voter that answers with another incarnation than the listed one is taken off the list.
 //   - A voter that is not listed, and has caught up, is listed with its present incarnation.
 //
-// This is safe. Two consecutive configurations have majorities over the same voters, which share
-// one. No voter is listed with another incarnation in the very next configuration: first it is not
-// listed at all. So the shared voter has the same data directory in both, and remembers. Docs:
+// This is safe, because the quorums of two consecutive configurations overlap in at least one voter. A voter's
+// incarnation is never replaced in one step: a configuration in between lists none. So the voter in the overlap has the
+// same data directory in both quorums, and remembers its votes and entries. Docs:
 // docs/internals/decisions/0010-incarnations.md.
 
-// voteStatus says whether a quorum may depend on a peer. A voter loses its vote, and gets it back,
-// in one of two ways:
+// voteStatus says whether a peer counts toward a quorum. A voter stops counting when its data directory is lost, or is
+// rolled back to an older copy. It counts again once it has caught up. The transitions are:
 //
 //	counts -> mustRenew -> unlisted -> counts    after a rollback
 //	counts ->              unlisted -> counts    after the loss of its data directory
 type voteStatus uint8
 
 const (
-	nonVoter  voteStatus = iota
-	counts               // the voter's incarnation is the one in the configuration
-	unlisted             // the configuration has a different incarnation for the voter, or none
-	mustRenew            // the voter's data directory was rolled back, and still has its old incarnation
+	nonVoter voteStatus = iota
+	// counts means that the voter still has the data directory that the configuration records, so its vote counts.
+	counts
+	// unlisted means that the vote does not count, because the configuration records another data directory for the
+	// voter, or none.
+	unlisted
+	// mustRenew means that the voter has lost entries that it had acknowledged, and has yet to take a new incarnation
+	// (data directory ID).
+	mustRenew
 )
 
-// suspended reports whether the peer has lost its log, or a part of it, and is not trusted yet.
+// suspended reports whether the peer is excluded from quorums for now, because it has lost all or part of its log.
 func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
 
-// voteStatus returns whether the vote of a peer, or of this member, counts in the current configuration. A voter that
-// has not replied yet is assumed to have the incarnation that the configuration records.
+// voteStatus returns whether the vote of a peer, or of this member, counts in the current configuration. It counts only
+// if the voter still has the data directory that the configuration records. That is assumed for a voter that has not
+// replied yet.
 func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	conf, p := c.configuration(), c.peer(id)
 	incarnation := conf.Incarnation(id)
@@ -76,12 +82,12 @@ func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 // votes reports whether this member's vote counts in its own configuration. Other members decide by theirs.
 func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
 
-// A member's own incarnation.
+// The functions below manage this member's own incarnation, the random ID of its data directory.
 
 // incarnation returns the number of the data directory that holds this member's log.
 func (c *Core) incarnation() uint64 { return c.tail.HardState().Incarnation }
 
-// self returns this member as a voter.
+// self returns this member's ID together with the ID of its data directory.
 func (c *Core) self() raft.Incarnation {
 	return raft.Incarnation{ID: c.o.ID, Number: c.incarnation()}
 }
@@ -94,17 +100,17 @@ func (c *Core) lostAcknowledged(acked message.Acked) bool {
 		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
 }
 
-// renewIncarnation gives this member a new incarnation, whose vote does not count yet. A
-// rolled-back member must do that: somebody has put back an older copy of its data directory, or
-// the disk has lost writes that it had confirmed. Votes may be lost as well as entries.
+// renewIncarnation draws a new incarnation (data directory ID), so that this member's vote does not count until a
+// leader has recorded the new ID. A member must do so if it may have forgotten votes or entries: an older copy of its
+// data directory was restored, or its disk has lost confirmed writes.
 func (c *Core) renewIncarnation() {
 	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
 	c.renewedSeq = c.tail.Seq()
 	c.dropHeldMessages()
 }
 
-// addIncarnation adds this member's incarnation to a reply that depends on its disk, and reports whether body is such
-// a reply.
+// addIncarnation sets this member's incarnation (data directory ID) in body, and reports whether it did. It does so
+// only for replies that depend on the member's stored state, such as votes and acknowledgements.
 func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	switch b := body.(type) {
 	case *message.RequestVoteReply:
@@ -123,15 +129,15 @@ func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	return true
 }
 
-// incarnationDurable reports whether this member's incarnation is on disk. No reply may carry a new incarnation
-// before then, because after a crash the old one would count again.
+// incarnationDurable reports whether this member's incarnation (data directory ID) is on disk. No reply may carry a new
+// ID before then, because after a crash the member would be back to its old ID, and its vote would count again.
 func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
-// The leader's list of incarnations.
+// The functions below run on the leader, and record each voter's incarnation (data directory ID) in the configuration.
 
-// noteReply records a follower's reply and its incarnation. If the incarnation has changed, the leader resets the
-// follower's progress. It remembers only which incarnation was rolled back, because an operator may restore that same
-// copy again.
+// noteReply records that a follower has replied with the given incarnation (data directory ID). If the follower now has
+// another data directory, the leader resets its replication progress. The leader still remembers which directory was
+// found to have lost entries, because an operator may restore that copy again.
 func (c *Core) noteReply(p *follower, incarnation uint64) {
 	if message.Succeeds(incarnation, p.Forgetful) {
 		p.Forgetful = incarnation
@@ -145,9 +151,9 @@ func (c *Core) noteReply(p *follower, incarnation uint64) {
 	p.MarkActive(c.now)
 }
 
-// answering returns the record of a follower that has sent a reply other than a heartbeat reply, or nil if the reply
-// must be ignored. A late reply may come from an earlier incarnation. Only the newest heartbeat reply establishes the
-// current one.
+// answering returns the record of the follower that has sent a reply. It returns nil if the sender is unknown, or if
+// the reply names an unexpected incarnation (data directory ID), because it may then be a late reply from before the
+// disk was replaced. Heartbeat replies bypass this check: the newest of them tells the leader which ID to expect.
 func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	p := c.peer(from)
 	switch {
@@ -162,31 +168,35 @@ func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	return p
 }
 
-// nextIncarnation returns the incarnation to record for a voter in the next configuration, or 0 for none.
+// nextIncarnation returns the incarnation (data directory ID) to record for a voter in the next configuration. It
+// returns 0 to record none, so that the voter's vote does not count.
 func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	conf := c.configuration()
 	listed := conf.Incarnation(id)
 	if id == c.o.ID {
 		switch {
 		case listed != 0 && !sameDataDir(c.incarnation(), listed):
-			// This member may lead only because the previous configuration lists it; see electable.
+			// The current configuration records another data directory for this leader, so remove that record first.
+			// The leader was electable only under the previous configuration.
 			return 0
 		case !c.incarnationDurable():
 			return listed
 		}
-		return c.incarnation() // a leader has all committed entries
+		// The leader can record its own data directory without catching up, because it has all committed entries.
+		return c.incarnation()
 	}
 	p := c.peer(id)
 	switch {
 	case p == nil || p.Incarnation == 0 || p.Incarnation == listed:
 		return listed
 	case !conf.IsVoter(id):
-		return p.Incarnation // the peer is being added, and has caught up
+		// The peer is becoming a voter and has already caught up, so record its data directory at once.
+		return p.Incarnation
 	case message.Succeeds(p.Incarnation, listed):
 		return p.Incarnation
 	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
-		// It is too early to trust the new incarnation, which may come from a late message or from a second process
-		// with the same ID.
+		// Keep the recorded data directory ID until the peer has replied with its new ID for an election timeout. The
+		// new ID may come from a late message, or from a second process with the same peer ID.
 		return listed
 	case listed == 0 && c.caughtUp(p):
 		return p.Incarnation
@@ -194,8 +204,8 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	return 0
 }
 
-// relistVoters appends a configuration that changes only the list of incarnations, if that list is
-// out of date, and reports whether it did.
+// relistVoters appends a copy of the configuration with updated incarnations (the IDs of the voters' data directories),
+// if any is out of date. It reports whether it did.
 func (c *Core) relistVoters() bool {
 	c.renewAfterMove()
 	conf := c.configuration()
@@ -210,8 +220,8 @@ func (c *Core) relistVoters() bool {
 	return due
 }
 
-// checkRelisted asserts that no voter's incarnation changes to another data directory in a single step. Safety
-// depends on that.
+// checkRelisted asserts that no voter is recorded with different data directories in two consecutive configurations.
+// Otherwise their quorums might overlap only in a voter that has forgotten its votes and entries.
 func checkRelisted(before, next *raft.Configuration) {
 	for _, n := range next.Incarnations {
 		was := before.Incarnation(n.ID)
@@ -220,9 +230,12 @@ func checkRelisted(before, next *raft.Configuration) {
 	}
 }
 
-// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no quorum without that
-// follower. Otherwise the group would be stuck, because it could not commit a new incarnation for the follower. This
-// is safe, because every commit and every election still needs a voter that has lost nothing.
+// waiveRenewal handles a follower that has lost acknowledged entries. Normally its vote counts again only after the
+// group has committed a new incarnation (data directory ID) for it. If there is no quorum without the follower, that
+// commit is impossible, so the follower catches up under its old ID instead. This is safe, because every quorum still
+// includes a voter that has lost nothing.
+//
+// Groups that must stay compatible with another Raft library always keep the old ID.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
 	fixed := c.o.Foreign || c.portable()
@@ -231,24 +244,21 @@ func (c *Core) waiveRenewal(p *follower) {
 	}
 }
 
-// Moves. A member that appears at another address may be a copy, and the original may still exist.
-// Both have the listed incarnation, so each could complete a majority. After a move the two must
-// differ:
+// A member that moves to another address may have been copied there, and the original may still run. Both have the same
+// incarnation (data directory ID), so they could vote in two different majorities. A move therefore changes the ID:
 //
 //  1. The configuration that changes an address marks the member as moved.
-//  2. The data directory that is sent that configuration, and learns that it is committed, takes a
-//     new incarnation that is derived from the old one, a successor. The other copy is not sent the
-//     log any longer.
-//  3. The leader lists the successor, and drops the mark. The other copy now counts as a replaced
-//     disk.
+//  2. When the member at the new address learns that this configuration is committed, it derives a new ID from its old
+//     one. The original no longer receives the log, so it keeps the old ID.
+//  3. The leader records the new ID, and drops the mark. The original's vote no longer counts.
 //
-// A successor counts wherever its predecessor is listed ([raft.Configuration.Counts]), so the member keeps its vote
-// throughout, whichever member fails in between. The successor is the same server, and has the log up to the move. So
-// step 3 can replace the old incarnation directly, without first unlisting it. The mark stays until step 3, which
-// waits while the member is down or is still a learner.
+// The derived ID, called a successor, is accepted wherever the old ID is recorded ([raft.Configuration.Counts]). So the
+// member keeps its vote throughout, whichever member fails in between. It has lost no data, so step 3 can replace the
+// ID in one configuration, whereas a replaced disk takes two. Step 3 waits while the member is down or is still a
+// learner.
 
-// noteMoves marks, in the next configuration, the members that have changed address and have not yet derived a new
-// incarnation.
+// noteMoves lists in next.Moved the members whose address changes. A member stays in the list until it has taken a new
+// incarnation (data directory ID), which distinguishes it from a copy that may still run at the old address.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
 	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
@@ -264,15 +274,17 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 	}
 }
 
-// countsNoSuccessors reports whether a member is known to run a release that would mistake a moved member's derived
-// incarnation for a replaced disk.
+// countsNoSuccessors reports whether p is known to run a release that predates the handling of moves. A member that
+// moves to another address takes a new data directory ID, to differ from any copy that it left behind. Such a release
+// would mistake the new ID for a replaced disk.
 func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove derives a new incarnation for this member once its change of address is committed. It derives one
-// only from the incarnation that the committed configuration lists, because the successor of a successor would not
-// count in that configuration.
+// renewAfterMove gives this member a new incarnation (data directory ID) once its change of address is committed, to
+// distinguish it from a copy that may still run at the old address. The new ID is derived from the one in the
+// configuration, so the member keeps its vote. It is never derived twice in a row, because the configuration would not
+// recognize the result.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
@@ -282,8 +294,8 @@ func (c *Core) renewAfterMove() {
 	}
 }
 
-// sameDataDir reports whether two incarnations belong to the same data directory: now equals earlier, or was derived
-// from it after a change of address.
+// sameDataDir reports whether two incarnations (data directory IDs) identify the same directory: they are equal, or the
+// first was derived from the second when the member moved.
 func sameDataDir(now, earlier uint64) bool {
 	return now == earlier || message.Succeeds(now, earlier)
 }

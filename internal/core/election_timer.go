@@ -29,20 +29,21 @@ const (
 	leaderInvites                 // the leader has sent TimeoutNow; see paper_transfer.go
 )
 
-// candidacy is the state of the election timer: why this member wants to lead, and when it acts next. A new reason
-// resets all fields.
+// candidacy is the state of the election timer: why this member wants to campaign, and when the timer fires next. All
+// fields are reset when the reason to campaign changes.
 type candidacy struct {
 	reason reason
-	// since is when the reason arose.
+	// since is when this member got its current reason to campaign.
 	since time.Duration
-	// at is when candidacyDue runs next.
+	// at is when the election timer fires next.
 	at time.Duration
 
 	// asked is set if this member has requested pre-votes, and has not yielded to another candidate since.
 	asked bool
 	// confirmed is set if the leader has granted its own pre-vote, which proves that its TimeoutNow is not stale.
 	confirmed bool
-	// released is the round up to which the leader has released the lease promises.
+	// released is the last heartbeat round whose lease the leader has given up, so that an election need not wait for
+	// that lease to expire.
 	released uint64
 }
 
@@ -65,14 +66,15 @@ type leaderless struct {
 	// that a voter needs; see witness.go.
 	steppedAside bool
 	// removed is set if a voter has reported that this member was removed.
-	removed  bool
-	recovery recoveryNews // see forced_recovery.go
+	removed bool
+	// recovery is the last report from a voter that the group went through a forced recovery; see forced_recovery.go.
+	recovery recoveryNews
 
-	rivals        // see fast_failover.go
-	grants grants // see interim_leader.go
+	rivals
+	// grants records when other voters granted this member pre-votes without campaigning themselves; see
+	// interim_leader.go.
+	grants grants
 }
-
-// Handling the timer's expiry.
 
 // electionDeadline returns when tickElection must be called next.
 func (c *Core) electionDeadline() time.Duration {
@@ -87,12 +89,13 @@ func (c *Core) tickElection() {
 	switch changed := c.follows() && c.detector.tick(c.now); {
 	case !changed:
 	case c.detector.state == lost:
-		// Set the start of the wait for voters of higher priority. The time is based on the leader's last message, so
-		// it is about the same on all followers.
+		// Record when the election became due. Voters of lower priority measure their extra delay from this time. It is
+		// based on the leader's last message, so it is about the same on all followers.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
 	case c.candidacy.reason != leaderBlocked: // if the leader is blocked, this member is already requesting pre-votes
-		// Give the other followers one slot to suspect the leader too, or they would refuse the first candidate.
+		// Wait an extra times.slot, so that the other followers have time to suspect the leader too. Until they do,
+		// they refuse pre-votes.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
 	}
 	if c.now >= c.candidacy.at {
@@ -126,8 +129,9 @@ func (c *Core) candidacyDue() {
 	}
 }
 
-// tryBecomePreCandidate makes a member without a leader a pre-candidate if its wait is over, and reports whether it
-// should request pre-votes now. In a bootstrap election it may instead campaign on the last round's pre-votes.
+// tryBecomePreCandidate runs when the election timer fires on a member without a leader. If the member may campaign
+// now, it becomes a pre-candidate and returns true, and the caller requests pre-votes. In a group's first election, it
+// may instead start the real campaign with the pre-votes that it already has.
 func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
 		// This member may not lead, so it prompts other members to lead; see interim_leader.go and quiescence.go.
@@ -164,7 +168,7 @@ func (c *Core) tryBecomePreCandidate() bool {
 	return true
 }
 
-// Events that start and stop the timer.
+// The functions below handle the events that start and stop the election timer.
 
 // electAfter resets the election state and schedules the first election, after a start or a forced recovery.
 func (c *Core) electAfter(wait time.Duration) {
@@ -194,9 +198,9 @@ func (c *Core) replanFor(former raft.PeerID) {
 
 // hearLeader restarts the election timer after a message from the leader. entries is true for an AppendEntries.
 //
-// Only a heartbeat clears c.leaderless. Occasional entries don't prove that the leader is healthy: if the heartbeats
-// are lost, this member can't learn that the leader is blocked. This member may still be the only voter that can
-// replace the leader.
+// An AppendEntries does not reset the election state in c.leaderless, because it does not prove that the leader is
+// healthy. Only heartbeats say whether the leader is unable to make progress, and they may be getting lost. This member
+// may then be the only voter that can replace the leader.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
@@ -226,7 +230,8 @@ func (c *Core) StreamReset(now time.Duration, from raft.PeerID) {
 func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 	c.advance(now)
 	if p := c.peer(from); p != nil {
-		p.seen = nil // the peer must show again that it makes progress
+		// Discard the peer's progress measurements, which the broken connection has made stale.
+		p.seen = nil
 	}
 	if c.follows() && from == c.leader {
 		c.detector.disconnect()
@@ -240,7 +245,8 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	// Ignore a stale heartbeat. In a Host, the leader may be asleep by now, so no later heartbeat would correct it.
+	// Ignore a heartbeat that a newer one has overtaken. The leader of an idle group stops its heartbeats, so the
+	// outdated information might never be corrected.
 	case round < c.support.round:
 	case !blocked:
 		c.dropCandidacy()
@@ -268,12 +274,12 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	}
 	k.confirmed, k.released = false, max(k.released, b.Round)
 	if c.needsReplay() && c.now-k.since < c.times.replayNotice {
-		return // wait until a heartbeat reply has told the leader about the replay
+		// This member's state machine is far behind its log. Don't campaign until a heartbeat reply has had time to
+		// tell the leader so, because the leader may then pick another successor.
+		return
 	}
 	c.requestPreVotes() // no delay is needed, because no other member got a TimeoutNow
 }
-
-// Setting the timer.
 
 // plan sets the reason to campaign, and when the timer fires next.
 func (c *Core) plan(why reason, at time.Duration) {

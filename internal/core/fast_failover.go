@@ -66,7 +66,8 @@ const (
 	// silentHeartbeats is the number of heartbeat intervals that must pass before silence is suspicious. It tolerates
 	// one lost heartbeat followed by a late one.
 	silentHeartbeats = 3
-	// roundTripMargin covers the retransmission of a lost packet.
+	// roundTripMargin is how many extra round trips a follower waits before it suspects a silent leader. That leaves
+	// time to retransmit a lost packet.
 	roundTripMargin = 3
 	// latenessMargin multiplies the worst recent lateness of a heartbeat, because the next pause may be longer.
 	latenessMargin = 4
@@ -78,7 +79,7 @@ func newDetector(o *Options, t *times) detector {
 	}
 }
 
-// retime changes the timeouts. The leader's silence counts from now.
+// retime applies changed timeout settings to the failure detector, and restarts its timers.
 func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.Duration) {
 	d.suspicionTimeout, d.electionTimeout, d.lateness.halfLife = o.SuspicionTimeout, o.ElectionTimeout, t.lateness
 	d.lostAt = now + timeout
@@ -93,13 +94,13 @@ func (d *detector) watch(leader raft.PeerID) {
 	d.hostLive = false
 }
 
-// suspend stops the detector while the leader's Host is live. lostAt is when an election would be due if the leader's
-// term ended now.
+// suspend stops the failure detector while the heartbeats between Hosts show that the leader's process is alive. lostAt
+// is the election deadline to use if this member loses its leader anyway.
 func (d *detector) suspend(lostAt time.Duration) {
 	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
 
-// resume undoes suspend.
+// resume restarts a suspended failure detector. The leader counts as lost at lostAt, unless it sends a message first.
 func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, lostAt }
 
 // recordLeaderContact records a message from the leader. The leader counts as lost unless another message follows
@@ -121,8 +122,8 @@ func (d *detector) setPace(pace message.Pace) {
 	d.clearSuspicion(d.heardAt)
 }
 
-// clearSuspicion marks the leader as trusted because its process has answered. That alone does not prove that it
-// still leads, so lostAt stays unchanged.
+// clearSuspicion stops suspecting the leader, because its process has answered. An answer does not prove that it still
+// leads, so the election timeout keeps running.
 func (d *detector) clearSuspicion(now time.Duration) {
 	d.state, d.suspectAt = trusted, never
 	if d.pace.Interval > 0 && d.suspicionTimeout > 0 && d.suspicionTimeout < d.electionTimeout && !d.hostLive {
@@ -140,8 +141,9 @@ func (d *detector) recordPeerContact(now time.Duration, from raft.PeerID) {
 	}
 }
 
-// recordLateness records how late a message is. It ignores a silence longer than any election timer, which was an
-// outage. Lateness extends the suspicion timeout by one election timeout at most.
+// recordLateness records how late a message from the leader is, so that the failure detector tolerates similar delays
+// in the future. The extra tolerance is at most one election timeout. A delay of two election timeouts or more was an
+// outage, and is ignored.
 func (d *detector) recordLateness(now, dueAt time.Duration) {
 	if late := now - dueAt; late > 0 && late < 2*d.electionTimeout {
 		d.lateness.note(now, min(late, d.electionTimeout/latenessMargin))
@@ -196,10 +198,12 @@ func (p *peak) note(now, sample time.Duration) {
 	}
 }
 
-// Announcing the heartbeat timing. A follower can judge its leader's silence only if it knows when heartbeats are due.
-// So each heartbeat carries the heartbeat interval, that follower's round-trip time, and how late recent heartbeats
-// were. The leader knows the lateness best, because it sees its own timer fire late. Also, if a false alarm deposed
-// the previous leader, only the new leader is sure to hear from that member.
+// A follower can judge its leader's silence only if it knows when heartbeats are due. So each heartbeat carries the
+// heartbeat interval, that follower's round-trip time, and how late recent heartbeats were.
+//
+// The leader knows the lateness best, for two reasons. It sees its own timer fire late. And if the previous leader was
+// deposed during a mere pause, only the new leader is sure to hear from it again, and so to learn how long the pause
+// was.
 
 // pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
@@ -283,11 +287,12 @@ func (c *Core) allSlots() time.Duration {
 
 func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
-// priorityDelay returns how long a member without a leader lets better members campaign first: one election timeout
-// for each priority above its own. A member that is not fit to lead waits for all priorities. So does a member that
-// was just blocked as the leader, because its log is the longest and it would win again.
+// priorityDelay returns how long a member without a leader waits so that better members campaign first: one election
+// timeout for each priority level above its own.
 //
-// A witness that has refused a voter with a shorter log does not wait, because that voter can't win without it.
+// A member that is unfit to lead waits for all levels. So does a former leader that was deposed for making no progress,
+// because it has the longest log and would win again. A witness does not wait if it has refused a candidate with a
+// shorter log, because that candidate can't win until the witness has brought it up to date.
 func (c *Core) priorityDelay() time.Duration {
 	if l := &c.leaderless; c.o.Witness && l.refusedAt != 0 && !l.steppedAside && !l.wasBlocked {
 		return 0
@@ -304,14 +309,14 @@ func (c *Core) priorityDelay() time.Duration {
 	return time.Duration(n) * c.o.ElectionTimeout
 }
 
-// Competing candidates, called rivals below, request pre-votes at the same time. Time slots order members only if a
-// message takes less than a slot, and all members lose their leader at once. Neither holds when processes start one
-// by one, or when thousands of groups wait in the same queues. So pre-vote requests order members too:
+// Rivals are candidates that request pre-votes at the same time. Staggered election timers prevent that only if
+// messages are fast, and all members lose their leader at once. Neither holds when processes start one by one, or when
+// thousands of groups wait in the same queues. So a member also reacts to a rival's pre-vote request:
 //
-//	on seeing a rival, the better member asks at once, and the other waits.
+//	the member with the higher rank requests pre-votes at once, and the other waits.
 //
-// A waiting member does not ask early because of a third member with the same log. These rules apply a limited number
-// of times, in case the better member can't win. After that, random timeouts decide, as in the paper.
+// A member that waits for one rival does not try to overtake another with the same log. These rules apply a limited
+// number of times, in case the higher-ranked member can't win. After that, random timeouts decide, as in the paper.
 
 // rivals records how this member has reacted to competing candidates since it last had a leader.
 type rivals struct {
@@ -350,10 +355,9 @@ func (c *Core) mayPreempt(rival raft.PeerID) bool {
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member should campaign before the sender of r. That requires that this member is
-// about to campaign, has the same log as the sender, and has a better rank. A member that has already paused for
-// another candidate does not go first, because it would split the vote with that candidate. Such a member still
-// requests pre-votes early if the sender can't win because its log is shorter.
+// goesFirst reports whether this member should campaign before the sender of r: it is about to campaign, has the same
+// last entry, and ranks higher. The result is false if this member has already yielded to a third candidate, with which
+// it would split the vote. A sender with a shorter log is handled by meetRival.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
@@ -362,8 +366,8 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 		c.ranking().precedes(c.o.ID, r.from) && c.fitness() == fit && c.priorityDelay() == 0
 }
 
-// giveWay pauses this member's campaign for a candidate that it has granted a pre-vote. If both are requesting
-// pre-votes, only the worse one pauses.
+// giveWay postpones this member's campaign after it has granted a pre-vote to another candidate, to avoid a split vote.
+// If both are requesting pre-votes, only the one with the lower rank waits.
 func (c *Core) giveWay(to raft.PeerID) {
 	l, why := &c.leaderless, c.candidacy.reason
 	if why == noReason || why == leaderInvites || l.gaveWay >= maxGiveWays ||

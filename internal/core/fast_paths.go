@@ -11,21 +11,21 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// The fast paths save messages, turns and memory. The protocol is correct without them, only
-// slower, and they change no decision of the paper: to the rest of the core they look like messages
-// and inputs that come earlier or later.
+// This file has optimizations that save messages, event loop iterations and memory. The protocol is correct without
+// them, and they change no decision of the paper. They only make messages and inputs arrive earlier or later.
 
-// Announcing the commit index. Followers learn it from the next entries. If none come, it is
-// announced in a message of its own:
+// Followers normally learn the commit index from the next AppendEntries. If there is none, the leader sends the index
+// in a separate message:
 //
 //   - An idle follower gets the message once the leader has applied the entries. By then the waiting callers may have
 //     proposed more entries, which makes the message unnecessary.
 //   - Every follower gets it after announceAfter, even if its acknowledgement is still in flight. Waiting for that
 //     would cost a distant member a second round trip.
-//   - In a Host, every follower gets it at once if writes are sparse. Waiting for more entries would cost a timer and
-//     two turns for nothing.
+//   - In a Host, every follower gets it at once if writes are rare. More entries are then unlikely, so waiting would
+//     only cost a timer and two wake-ups.
 
-// announceAfter is how long a new commit index may wait for entries that carry it.
+// announceAfter is how long a leader waits to piggyback a new commit index on an AppendEntries, before it sends the
+// index in a separate message.
 const announceAfter = time.Millisecond
 
 // sparseAfter is the minimum pause between two commits at which writes count as sparse.
@@ -75,9 +75,9 @@ func (c *Core) announceCommit() {
 	}
 }
 
-// announceAtOnce sends the commit index to the followers that were already sent the entry at that index. The message
-// is not repeated after they acknowledge the entry, because a member in a Host remembers a commit index that arrives
-// before the entries.
+// announceAtOnce sends the commit index to every follower that was already sent the entry at that index, without
+// waiting for its acknowledgement. One message is enough even if it overtakes the entry, because a follower in a Host
+// remembers the index until the entry arrives.
 func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
@@ -155,12 +155,11 @@ func (c *Core) askSkippedVoters() {
 	t.skipped = t.skipped[:0]
 }
 
-// Work that the caller can skip.
-
-// Shortcuts says which work the caller can skip. The zero value skips nothing, and is always correct. Other values
-// occur only while a member does nothing but replicate, which is nearly always.
+// Shortcuts says which calls to the core the caller can skip or postpone. The zero value skips nothing, and is always
+// correct. Other values occur only during steady replication, which is nearly all the time.
 //
-// The caller must pass a postponed input to the core at the start of the next turn, whatever causes that turn.
+// The caller must make a postponed call at the start of the next iteration of the member's event loop, whatever
+// triggers that iteration.
 type Shortcuts struct {
 	// Drained is set if another Take would find nothing before the next deadline.
 	Drained bool
@@ -178,10 +177,12 @@ const maxWaitingBytes = 4 << 10
 
 // TakeWithShortcuts is [Core.Take]. It also returns shortcuts, which hold until the next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
-	// Check the state before Take too. A transfer or membership change that ends during Take may leave delayed work.
+	// Require steady replication before Take as well as after it. If a leadership transfer or membership change ends
+	// during Take, the work that was waiting for it may need another Take.
 	wasSteady := c.steady()
 	found = c.Take(o)
-	// Check reviewDue, because Take may begin a heartbeat round too late to run the round's metadata review.
+	// If Take has started a heartbeat round, the leader's periodic check of the members' metadata may have become due
+	// (reviewDue). That check needs another Take, so the caller must not skip it.
 	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Shortcuts{}
 	}
@@ -209,8 +210,8 @@ func (c *Core) steady() bool {
 	return l.forwarded.Idle() && c.box.OwnTermCommitted() && !c.busyLeading()
 }
 
-// writtenWaits reports whether a leader can postpone [Core.Written], because its own write commits nothing until a
-// follower replies. The follower's reply will cause a turn anyway.
+// writtenWaits reports whether the call of [Core.Written] can be postponed on a leader. It can if the leader's own
+// write commits nothing until a follower replies, because that reply will wake the leader anyway.
 func (c *Core) writtenWaits() bool {
 	commit := c.box.Commit()
 	if c.leading == nil || len(c.configuration().Voters) < 2 || len(c.heldMessages) > 0 ||
@@ -225,8 +226,9 @@ func (c *Core) writtenWaits() bool {
 	return true
 }
 
-// appliedWaits reports whether nothing waits for the state machine: no announcement of the commit
-// index, and no follower that is about to sleep.
+// appliedWaits reports whether the call of [Core.Applied] can be postponed. It can't if the leader has yet to announce
+// the commit index, if this follower is about to stop its timers because the group is idle, or if the entries use too
+// much memory.
 func (c *Core) appliedWaits() bool {
 	if l := c.leading; l != nil && l.announce.commit != 0 {
 		return false
@@ -234,9 +236,9 @@ func (c *Core) appliedWaits() bool {
 	return !c.support.agreed && c.applyingBytes <= maxWaitingBytes
 }
 
-// Managing memory.
+// The functions below prefetch and free a member's memory.
 
-// Footprint lists the memory that nearly every turn uses, for prefetching.
+// Footprint adds the core's most frequently used memory to l, for prefetching into the CPU cache.
 func (c *Core) Footprint(l *prefetch.List) {
 	conf := c.configuration()
 	prefetch.Add(l, c)
@@ -263,7 +265,7 @@ func (c *Core) Footprint(l *prefetch.List) {
 	}
 }
 
-// entryOverhead is what an entry in the cache takes beside its frame, roughly.
+// entryOverhead is roughly how many bytes a cached entry uses in addition to its encoded form.
 const entryOverhead = 128
 
 // EvictUnneeded evicts the cached entries that the state machine has been given and all responsive followers have. It

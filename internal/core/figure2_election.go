@@ -43,14 +43,14 @@ import (
 // while a majority hears a leader that wants to stay. In a first election it also keeps a group from being
 // bootstrapped twice. Step 1 gives speed, and may be wrong at any time. Its durations are in options.go.
 
-// Why leadership ended.
+// These errors say why a leader has stepped down.
 var (
 	errHigherTerm = errors.New("a higher term was seen")
 	errNoQuorum   = errors.New("no quorum answered for an election timeout")
 	errRemoved    = errors.New("this member is no longer a voter")
 )
 
-// The candidate.
+// The functions below are the candidate's side of an election.
 
 // electable reports whether this member may campaign and lead. It must be a voter whose own vote counts, must have
 // the state of its state machine, and must not have priority NeverLeader. An interim leader is exempt from the last
@@ -60,13 +60,17 @@ var (
 // may be needed, because a voter that lacks the newest configuration can't win without it (thesis §4.2.2).
 func (c *Core) electable() bool {
 	switch interim := c.mustLeadInterim(); {
-	case !c.knowsConfiguration(): // it could not count the votes
+	// A member that has lost its configuration can't tell whether it has a quorum of votes.
+	case !c.knowsConfiguration():
 		return false
-	case c.foundedElsewhere(): // this member has lost its disk, and has received only the start of the log
+	// This member has lost its disk, and has so far received only the group's outdated initial configuration.
+	case c.foundedElsewhere():
 		return false
 	case c.stateless() && !interim:
 		return false
-	case interim && c.blocksFounding(): // only in this case may a member campaign although its own vote does not count
+	// No other voter may be able to win the group's first election, because this member's log is longer. Only in this
+	// case may a member campaign although its own vote does not count.
+	case interim && c.blocksFounding():
 		return true
 	}
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
@@ -78,7 +82,8 @@ func (c *Core) previousConfiguration() *raft.Configuration {
 	conf := c.configuration()
 	was := conf
 	for was.Index > c.box.Commit() && was.SameMembers(conf) {
-		was = c.tail.ConfigurationAt(was.Index - 1) // skip the copies that new leaders appended
+		// Step back past configurations with the same members. Every new leader appends one.
+		was = c.tail.ConfigurationAt(was.Index - 1)
 	}
 	return was
 }
@@ -107,11 +112,11 @@ func (c *Core) requestPreVotes() {
 	c.recordVote(c.self(), true)
 }
 
-// campaign stands for election (§5.2). The vote requests are sent, and the member's own vote counts, once the new
-// term and the vote are durable. All writes are one ordered stream, so by then the log that the requests describe is
-// durable, too.
+// campaign starts an election (§5.2). The vote requests are sent, and the member's own vote counts, once the new term
+// and the vote are durable. Writes finish in order, so by then the log that the requests describe is durable too.
 //
-// If the leader wants a successor, released is the round up to which it has released leases.
+// transfer is true if the leader wants a successor. released is then the last heartbeat round whose lease the leader
+// has given up, so that voters need not wait for that lease to expire.
 func (c *Core) campaign(transfer bool, released uint64) {
 	invariant.Check(c.role == PreCandidate && c.electable(), "a campaign follows a pre-vote",
 		uint64(c.role))
@@ -176,19 +181,21 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.recordReply(from, b)
 	case !expectsPreVotes || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.follows():
-		// The report of this member's removal is stale, because a leader would not contact a removed member.
+		// Ignore the voter's claim that this member was removed. The claim is stale, because this member follows a
+		// leader, and a leader would not contact a removed member.
 	case b.Removed && c.recoveredWithout() == from:
-		// A forced recovery has excluded this member. Continue the round of pre-votes, to find out whether the
-		// excluded members have a majority.
+		// An operator has excluded this member with a forced recovery. Keep collecting pre-votes: if the excluded
+		// members could elect a leader of their own, this member must stop permanently (forced_recovery.go).
 		c.leaderless.removed = true
 	case b.Removed:
-		// From now on this member requests pre-votes only every times.removedPause, until a leader contacts it. It
-		// still votes when it is asked.
+		// The voter says that this member was removed from the group. Until a leader contacts it, this member requests
+		// pre-votes only rarely. It still votes when it is asked.
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.restartElectionTimer()
 	case c.isLeaderlessNeverLeader():
-		// This member requested pre-votes only to find out which voters are up; see interim_leader.go.
+		// Don't count the reply. This member has priority NeverLeader, and requested pre-votes only to find out which
+		// voters are up; see interim_leader.go.
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
@@ -232,15 +239,15 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	}
 }
 
-// won reports whether the current round has enough votes. In a bootstrap election, a round of pre-votes needs every
-// voter; otherwise endFoundingRound decides when the round is over.
+// won reports whether the current round of votes or pre-votes is won. In a group's first election, pre-votes win at
+// once only if they are unanimous. Whether a mere majority of them is enough is decided later, by endFoundingRound.
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
 		c.role != PreCandidate && c.majoritySuffices() && c.foundersAgree(&c.ballot))
 }
 
-// The voter.
+// The functions below are the voter's side of an election.
 
 // onRequestVote answers a request for a vote or a pre-vote, as figure2_vote.go decides. The candidate decides whether
 // the vote counts, because its configuration may be newer.
@@ -269,8 +276,8 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 }
 
-// voteFacts gathers the state that decides the answer to r. released is the round up to which the candidate's leader
-// has released its followers from their lease promises.
+// voteFacts gathers the state that decides the answer to r. released comes from the vote request: it is the last
+// heartbeat round whose lease the old leader has given up, or 0.
 func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
 	v := voteFacts{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),

@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file has the rules for all servers: a higher term makes a follower, committed entries are
-// applied, and nothing is answered before it is durable. They are in the order of a turn: first the
-// inputs, then the output.
+// This file implements the "Rules for Servers" of Figure 2 that apply to all roles: step down on seeing a higher term,
+// apply committed entries, and make state durable before replying. The input handlers come first, and then the code
+// that produces the output.
 
 // Receive handles one message. Messages may be delayed, duplicated or reordered. Receive ignores a message that is
 // misaddressed, malformed, or not allowed from its sender (see screenMessage), so no message can break an invariant.
@@ -63,21 +63,20 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.afterMessage(&m)
 }
 
-// answerOldTerm tells a leader of an earlier term that there is a later one (§5.1). All other
-// messages of earlier terms are dropped: a reply from an old term proves nothing. A forwarded
-// command in particular is not refused, because it may be a repetition of one that this member took
-// when it led that term.
+// answerOldTerm handles a message from an earlier term. A leader is told the current term (§5.1), and all other
+// messages are dropped. In particular, a forwarded command gets no refusal: it may be a duplicate of a command that
+// this member appended when it led that term.
 //
-// A candidate whose own vote is not durable yet does not answer: its disk may hang, and it has not
-// asked for any vote, so it must not depose a leader.
+// A candidate sends no answer until its own vote is durable. It has not requested any votes yet, and its disk may hang,
+// so it must not depose a working leader.
 func (c *Core) answerOldTerm(m *raft.Message) {
 	if c.pendingVoteSeq != 0 {
 		return
 	}
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.Relay:
-		// Send a reply that carries only the term. The sender may have become the leader of the current term since it
-		// sent m, and must not take the reply as an answer from that term.
+		// Send an empty reply, which carries only the term. The sender may have become the leader of the current term
+		// since it sent m. It would then mistake any other content for the reply to a message of this term.
 		c.send(m.From, &message.HeartbeatReply{})
 	}
 }
@@ -144,8 +143,6 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 	c.applying = append(c.applying[:0], c.applying[done:]...)
 	c.settlePending()
 }
-
-// Producing the output.
 
 // Take fills o with the pending work, and reports whether there is any. Call it until it returns false, because one
 // output carries only one batch of entries to apply.

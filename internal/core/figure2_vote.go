@@ -28,7 +28,8 @@ type voteFacts struct {
 
 	// leader is the current term's leader, or empty if it is unknown.
 	leader raft.PeerID
-	// beforeRecovery equals last, but excludes the entry of a forced recovery that can still be undone.
+	// beforeRecovery is the last entry of this member's log, not counting a configuration that ResetPeers has forcibly
+	// appended and that a candidate with a longer log may still overwrite.
 	beforeRecovery raft.LogID
 
 	// unknownPeer is set if this member does not accept the candidate as a voter.
@@ -43,7 +44,8 @@ type voteFacts struct {
 	leaseForbids bool
 	// stalled is set if a write has been in flight for an election timeout.
 	stalled bool
-	// founded is set if the configuration has had a leader. It is false right after a forced recovery.
+	// founded is false until the group has elected its first leader, and again between a forced recovery and the next
+	// leader.
 	founded bool
 	// better is set if this member is about to campaign, and would be the better leader.
 	better bool
@@ -53,20 +55,23 @@ type voteFacts struct {
 type objections uint16
 
 const (
-	// The objections of the paper. Safety depends on these.
+	// These reasons to refuse a vote come from the Raft paper. Safety depends on them.
 
 	// staleTerm: the candidate's term is over (§5.1).
 	staleTerm objections = 1 << iota
-	// votedAlready: this member has voted for another in that term, or another has won it (§5.2).
+	// votedAlready means that this member has voted for another candidate in the requested term, or already knows that
+	// term's leader (§5.2).
 	votedAlready
-	// logBehind: the candidate may lack a committed entry (§5.4.1). A forced recovery's entry is uncommitted until a
-	// leader is elected, so it does not count against a longer log.
+	// logBehind means that the candidate's log is less up to date than this member's, so it may lack a committed entry
+	// (§5.4.1). An uncommitted configuration that ResetPeers has forcibly appended is ignored if the candidate's log is
+	// otherwise longer.
 	logBehind
 
-	// The objections of the extensions. They only add refusals.
+	// The remaining reasons to refuse a vote are this library's additions to the paper.
 
-	// notAVoter: a removed member must not depose the leader, or lead. The objection ends when a known voter confirms
-	// that the candidate is a voter, or when no voter disproves it; see unknown_peers.go.
+	// notAVoter means that this member does not know the candidate as a voter. The candidate may have been removed, and
+	// must then neither lead nor depose the leader. It is accepted once a known voter confirms its membership, or if no
+	// voter disproves it in time; see unknown_peers.go.
 	notAVoter
 	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that leader wants a
 	// successor. The objection ends when the leader is suspected, or says that it is blocked.
@@ -77,11 +82,12 @@ const (
 	// diskStalled: the vote would not become durable in time, so granting a pre-vote would end the term in vain. The
 	// objection ends when the write finishes.
 	diskStalled
-	// mayHaveLed: a vote is not repeated in a bootstrap election. The candidate may have won with that vote and then
-	// lost its log, which would go unnoticed because every log is still empty. The objection ends with the term.
+	// mayHaveLed means that a candidate in a group's first election asks again for a vote that it was already granted
+	// in this term. It may have won with that vote and then lost its log, and must not lead the same term twice.
+	// Comparing logs would not reveal the loss, because all logs are still empty.
 	mayHaveLed
-	// goesFirst: when two members are about to campaign, the better one asks first, so that they don't split the
-	// vote. It withholds one pre-vote from each competing candidate; see fast_failover.go.
+	// goesFirst means that this member is about to campaign itself, and ranks higher than the candidate. To avoid a
+	// split vote, it withholds its pre-vote, but only once per candidate; see fast_failover.go.
 	goesFirst
 )
 
@@ -101,8 +107,8 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
-		// This is the up-to-date check of §5.4.1. The comparison with beforeRecovery matters only just after a forced
-		// recovery. At all other times, beforeRecovery equals v.last.
+		// This is the up-to-date check of §5.4.1. The second condition normally follows from the first. Just after a
+		// forced recovery, it lets a candidate pass whose log is longer than this member's was before the recovery.
 	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}

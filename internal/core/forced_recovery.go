@@ -21,9 +21,9 @@ import (
 // entries may be lost. The rest of this file limits the damage. It changes how logs are compared in the next
 // election, and stops the members that were excluded if they return.
 
-// ResetSkip is the range from which a forced recovery draws the number of terms to skip. If the lost members are
-// still running, they may have moved on to the next terms. An entry with the same term and index as one of theirs
-// would violate Log Matching (§5.3), and the logs would differ unnoticed.
+// ResetSkip is the maximum of the random amount by which a forced recovery raises the term. The excluded members may
+// still be running, and using the next few terms. If both sides wrote different entries with the same term and index,
+// their logs would differ unnoticed (Log Matching, §5.3).
 const ResetSkip = 1 << 20
 
 // ResetPeers replaces the membership with voters, without asking any other member. It is for a group that has lost
@@ -47,7 +47,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	message.CopyMetadata(&next, c.configuration())
-	next.Verification = raft.Verification{} // the operator has chosen whose state counts
+	// Forget which members' state machines had diverged. By recovering from this member, the operator has declared its
+	// state correct.
+	next.Verification = raft.Verification{}
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}
@@ -63,7 +65,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return fmt.Errorf("%w: the newest snapshot of %s is damaged, and its log begins with entry %d; "+
 			"reset the peers on another survivor", raft.ErrBadConfiguration, c.o.ID, c.tail.First())
 	}
-	c.abortInstall() // a snapshot from the old members would overwrite the reset
+	c.abortInstall() // installing an old leader's snapshot would overwrite the forced configuration
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
 	c.beginTerm(raft.HardState{Term: c.term() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
@@ -78,27 +80,32 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
-	c.founding = c.newFounding() // the new configuration records no incarnations
-	c.fresh = Fresh{}            // the old value may refer to lost entries
+	// The next election follows the rules for a new group, because the forced configuration does not yet record the
+	// voters' data directories.
+	c.founding = c.newFounding()
+	// Discard the read index for bounded-staleness reads, which may refer to entries that the recovery loses.
+	c.fresh = Fresh{}
 	return nil
 }
 
-// Undoing an unnecessary reset. The entry of a reset has a later term than all others, so the member wins against any
-// log. But if the reset keeps a quorum of the former voters, no quorum was lost, and no entry needs to be. So at
-// first the reset's entry does not count against a longer log: the member requests pre-votes with its previous log,
-// and votes for a candidate that has more. That leader overwrites the entry, which undoes the reset. This is as safe
-// as if the member had never had the entry: nobody led in its term, so it is committed only together with a later
-// entry (§5.4.2).
+// An unnecessary ResetPeers can be undone. The entry that it appends has a later term than all others, so this member
+// would win against any log, and committed entries could be lost. That loss is avoidable if the new voters include a
+// quorum of the former voters.
 //
-// The former voters may be unable to elect anybody, for instance because some have no vote. So the reset prevails
-// resetPatience election timeouts after the first refusal.
+// In that case the member at first ignores the entry in elections: it requests pre-votes with its previous log, and
+// votes for a candidate with a longer log. That candidate then overwrites the entry. This is safe, because nobody led
+// in the entry's term, so the entry can be committed only together with a later one (§5.4.2).
+//
+// The former voters may be unable to elect anybody, for instance because some have lost their disks. So the member
+// stops ignoring the entry resetPatience election timeouts after it was first refused a pre-vote.
 
-// resetPatience is the number of election timeouts during which a candidate with a longer log may still undo a forced
-// recovery. It allows for several elections.
+// resetPatience is how many election timeouts a member waits, after a forced recovery, for a voter with a longer log to
+// win an election, which would avoid losing entries. It allows for several elections.
 const resetPatience = 10
 
-// lastBeforeRecovery returns the last entry of the log, ignoring the entries of forced recoveries that may still be
-// undone.
+// lastBeforeRecovery returns the last entry of the log, for comparing logs in an election. For a limited time it skips
+// uncommitted configurations from ResetPeers that keep a quorum of the former voters. A voter with a longer log can
+// then still win, so that no entries are lost.
 func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
@@ -110,26 +117,28 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 		former = c.tail.ConfigurationAt(i)
 	}
 	term, ok := c.tail.TermAt(i)
-	imported := last.Term == term+1 // an import uses the very next term, whereas a forced recovery skips terms
+	// Tell the import of a backup from a forced recovery: an import raises the term by 1, and a recovery by a large
+	// random amount.
+	imported := last.Term == term+1
 	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
 		return last
 	}
 	return raft.LogID{Term: term, Index: i}
 }
 
-// Stopping the excluded members. If a majority of the voters that a recovery excluded starts again, there are two
-// groups with the same life ID, whose logs differ from the recovery's entry on. Every configuration of the recovered
-// group names that entry, and every message carries its term:
+// The voters that a forced recovery excluded may return, and form a majority of the old configuration. There would then
+// be two groups with the same identity and different logs. To detect that, every configuration of the recovered group
+// names the entry that the recovery appended, and every message carries that entry's term:
 //
-//   - The recovered group accepts no unknown peer that does not know of the recovery.
+//   - The recovered group refuses a peer outside its configuration whose messages lack that term.
 //   - Once the entry is committed, the recovered group reports the recovery to any such peer that leads or campaigns.
-//   - A member that receives the report, and lacks the entry, stops for good when it would lead: it takes an
-//     incarnation that no configuration lists, and from then on takes no part in the protocol. So its log stays as it
-//     is, also after a restart. The first member to stop has every entry that the excluded members have committed. A
-//     stopped member still grants pre-votes, which elect nobody, but let the others stop, too.
+//   - A member that receives the report, and lacks the entry, stops permanently instead of leading. It stores a special
+//     data directory ID that has no vote, so its log stays unchanged even after a restart. The first member to stop has
+//     every entry that the excluded members have committed. A stopped member still grants pre-votes, so that the others
+//     also reach a quorum of pre-votes, and stop.
 //
-// A member believes such a report only from a voter, and only if a quorum of the other voters backs this member. That
-// quorum shows that its configuration is current, so a removed member can't stop anybody.
+// A member acts on such a report only if it comes from a voter, and a quorum of the other voters would let this member
+// lead. That quorum shows that its configuration is current, so a removed member can't stop anybody.
 
 var errGivenUp = errors.New("this member was given up in a recovery")
 
@@ -145,18 +154,18 @@ type recoveryNews struct {
 // givenUp reports whether this member has stopped for good, because a forced recovery excluded it.
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
-// predatesRecovery reports whether this member's group went through a forced recovery that a peer does not claim to
-// know of. A peer of an earlier release never makes that claim, so a known voter must confirm that the peer is a
-// voter.
+// predatesRecovery reports whether a peer may have missed this group's last forced recovery, because its messages don't
+// carry that recovery's term. Older releases never send that term, so such a peer is accepted only if a known voter
+// confirms its membership.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
-// leftOutOfOldRecovery reports whether a peer was excluded by a forced recovery that the configuration does not
-// record. The record is missing if an earlier release performed the recovery, or has led since. So the function
-// searches the log for a forced recovery after the last configuration that includes the peer.
+// leftOutOfOldRecovery reports whether the log shows that a forced recovery has excluded a peer: a forced configuration
+// follows the last one that includes the peer. It is the fallback for an empty Configuration.Recovery, a field that
+// older releases neither set nor preserve.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -193,8 +202,9 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	}
 }
 
-// recoveredWithout returns the voter that has recently reported a forced recovery missing from this member's log, or
-// "". The configuration alone proves nothing, because a leader of an earlier release drops its record of recoveries.
+// recoveredWithout returns the voter that has recently reported a forced recovery whose entry this member lacks, or "".
+// It looks for the entry in the log instead of checking Configuration.Recovery, because a leader of an older release
+// clears that field.
 func (c *Core) recoveredWithout() raft.PeerID {
 	news := &c.leaderless.recovery
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {
@@ -220,9 +230,9 @@ func (c *Core) leftOutBy() raft.PeerID {
 	return c.recoveredWithout()
 }
 
-// stopIfLeftOutOfRecovery reports whether this member has missed a forced recovery, although a quorum of its old
-// voters would let it lead. If so, it stops the member permanently. A candidate that belongs to the recovered group is
-// not stopped, because that group may need its vote. It is only kept from winning.
+// stopIfLeftOutOfRecovery prevents a split brain after a forced recovery. It returns true if this member has missed the
+// recovery, and a quorum of the old voters supports it as leader. The member must then not lead, and is stopped
+// permanently. A candidate that the recovered group includes keeps running, because that group may need its vote.
 func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }
@@ -240,14 +250,16 @@ func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	return true
 }
 
-// backsCandidacy reports whether a voter that has its log has granted a vote in the current round.
+// backsCandidacy reports whether a voter has granted its vote or pre-vote in the current round. A voter that has lost
+// its log does not count.
 func (c *Core) backsCandidacy(id raft.PeerID) bool {
 	n, granted := c.ballot.Answer(id)
 	return granted && (n == message.GivenUpIncarnation || c.configuration().Counts(id, n))
 }
 
-// receiveGivenUp handles all messages on a member that a forced recovery has stopped. It only grants pre-votes, so
-// that the other excluded members can stop too.
+// receiveGivenUp handles all messages on a member that has stopped because a forced recovery excluded it. The member
+// does nothing but grant pre-votes. The other excluded members need those, because each stops only once a quorum would
+// elect it.
 func (c *Core) receiveGivenUp(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.configuration().IsVoter(m.From) {
 		c.sendTerm(m.From, 0, &message.RequestVoteReply{Pre: true, Granted: true, Asked: m.Term})

@@ -21,7 +21,7 @@ import (
 // It changes one decision of the paper: a follower passes a command on instead of redirecting the
 // client (§8).
 
-// The follower's side.
+// The functions below run on a follower, and forward its commands to the leader.
 
 // enqueue queues a command for forwarding to the leader, or returns why it can't.
 func (c *Core) enqueue(p *Proposal) error {
@@ -54,7 +54,6 @@ func (c *Core) leaderLink() forward.Link {
 	}
 }
 
-// sendBatches sends the batches that are due.
 func (c *Core) sendBatches() {
 	for c.forwards.Queued() > 0 {
 		link := c.leaderLink()
@@ -97,7 +96,7 @@ func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
 
 func (c *Core) placeForwarded(o forward.Outcome) { c.out.Placed = append(c.out.Placed, Placed(o)) }
 
-// The leader's side.
+// The functions below run on the leader, and append the commands that followers forward.
 
 // onPropose handles a follower's forwarded batch, which it appends at most once, or a query about an earlier batch.
 func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
@@ -108,7 +107,8 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	window := c.o.Replication.WindowBytes
 	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
 	case errors.Is(err, forward.ErrTooManySenders):
-		// Rate-limit stepping down, because a faulty learner could invent senders to force elections.
+		// The table that detects duplicate batches is full, and only a new term empties it, so step down. Limit how
+		// often, because a faulty learner could fill the table with invented sender IDs to force elections.
 		if c.now >= c.outsiderTermAt {
 			c.outsiderTermAt = c.now + c.times.outsiderTerm
 			c.becomeFollower(c.term(), "", err)
@@ -135,7 +135,8 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 		return false
 	}
 	return c.pendingBytes == 0 || c.pendingBytes+int64(forward.Bytes(b)) <= c.o.MaxPendingBytes ||
-		c.leading.transfer.to != "" // during a transfer all commands are refused, and can be retried elsewhere
+		// During a leadership transfer the batch need not wait: its commands are refused, and can be retried elsewhere.
+		c.leading.transfer.to != ""
 }
 
 // appendForwarded appends a follower's batch to the log and sends the reply. It implements [forward.Append].
@@ -174,15 +175,14 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 	return reply
 }
 
-// Queueing this member's own proposals.
-
 // waitingProposals holds, in order, this member's own proposals that can't be accepted yet. They wait until a new
 // group accepts commands, or until they fit within MaxPendingBytes. They alternate with forwarded batches, so that
 // neither kind starves the other.
 type waitingProposals struct {
 	proposals []Proposal
 	bytes     int64
-	// overtaken is set if a forwarded batch has just gone first, so that these proposals are next.
+	// overtaken is set if a follower's batch was appended while local proposals were waiting. The local proposals then
+	// go next.
 	overtaken bool
 }
 
@@ -202,12 +202,12 @@ func (c *Core) readyProposals(ps []Proposal) int {
 	return len(ps)
 }
 
-// batchIsNext reports whether a forwarded batch is waiting for capacity, and has its turn before local proposals.
+// batchIsNext reports whether a follower's batch of commands is waiting, and must be appended before the leader's own
+// proposals.
 func (c *Core) batchIsNext() bool {
 	return c.leading != nil && !c.waiting.overtaken && c.leading.forwarded.Waiting(c.configuration())
 }
 
-// queueProposals adds proposals to the end of the waiting queue.
 func (c *Core) queueProposals(ps []Proposal) {
 	h := &c.waiting
 	for _, p := range ps {

@@ -11,29 +11,32 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Founding is the bootstrap election, a group's first. All voters should agree to it, because a silent voter may have
-// the log of an earlier group with this name, and be about to say so.
+// This file handles a group's first election, called the bootstrap election or founding. The candidate tries to get the
+// agreement of all voters, because a voter that has not answered yet may have data that shows that the group already
+// exists.
 //
-// Without this, a majority that has lost its disks would bootstrap the group a second time, empty, while another
-// member still has the data.
+// Without this, a majority that has lost its disks would bootstrap the group a second time, empty, while another member
+// still has the data.
 //
-// It changes what wins the bootstrap election ([Core.won]). A majority is enough only after a delay, and not once a
-// voter has refused. That voter may only be restarting, so it must then agree, with its current data directory or a
-// new one. Voters that have no data and may not bootstrap ([Core.blank]) don't count toward that majority.
+// It changes when that election is won ([Core.won]). A majority is enough only after a delay. Voters that have no data
+// and may not bootstrap ([Core.blank]) don't count toward that majority. A voter that has refused blocks the election
+// until it agrees, with its current data directory or a new one. It does so even while it is silent, because it may
+// only be restarting.
 
 // founding is a candidate's state during the bootstrap election.
 type founding struct {
 	// majorityAt is the time from which a majority is enough to elect the leader.
 	majorityAt time.Duration
-	// objectors lists the voters whose last reply was a refusal, however long ago.
+	// objectors lists the voters that refused a pre-vote in their last reply, however long ago.
 	objectors []raft.PeerID
-	// refusedAt is the time of the first refusal, or 0.
+	// refusedAt is when a voter first refused this candidate a pre-vote, or 0.
 	refusedAt time.Duration
 	// blank lists the voters whose last grant said that they have no data; see [Core.blank].
 	blank []raft.PeerID
 
-	// goFirst and wentFirst list the candidates that this member paused for, in this round and the previous one. These
-	// candidates may have withheld their pre-votes (fast_failover.go), so they are not reported as missing.
+	// goFirst lists the competing candidates to which this member has yielded in the current round of pre-votes, and
+	// wentFirst those of the previous round. They may have withheld their pre-votes on purpose (fast_failover.go), so
+	// the status does not list them among the voters that delay the election.
 	goFirst, wentFirst []raft.PeerID
 }
 
@@ -43,7 +46,8 @@ func (c *Core) newFounding() founding { return founding{majorityAt: c.majorityDu
 // the initial peer list, an import or a forced recovery. The next election is then a bootstrap election.
 func (c *Core) founded() bool { return c.configuration().Founded() }
 
-// majorityDue returns when a majority may elect the first leader if it agrees from now on.
+// majorityDue returns when a candidate in a group's first election stops waiting for all voters and settles for a
+// majority, if the wait begins now.
 func (c *Core) majorityDue() time.Duration { return c.now + c.times.founding }
 
 // majoritySuffices reports whether a majority may elect the first leader without the silent voters.
@@ -51,9 +55,9 @@ func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
-// blank reports whether this member has no data, and may not bootstrap a group (Options.NeverFounds). It may have
-// lost a log of which only a silent voter has a copy. The initial peer list in its log does not count as data,
-// because a leader replicates that entry too.
+// blank reports whether this member has no data, and is configured never to bootstrap a group (Options.NeverFounds).
+// Its vote must not help to start an empty group, because it may have lost data that an unreachable voter still has.
+// The first log entry, the initial peer list, does not count as data, because a leader replicates that entry too.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
 // foundersAgree reports whether a round of the bootstrap election is won without the votes of voters that have no
@@ -101,10 +105,10 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	}
 }
 
-// blocksFounding reports whether this voter's log ends with the first entry of the group's first leader, and that
-// entry does not record this voter's incarnation. This voter then refuses every candidate of a bootstrap election. So
-// if no other voter has stored the entry, this voter must campaign itself. Like any candidate, it needs a majority of
-// the recorded incarnations.
+// blocksFounding reports whether this voter may deadlock the group's first election. That happens if its log ends with
+// the first leader's uncommitted configuration, in which this voter's own vote does not count yet. The voter refuses
+// all candidates that lack the entry, so if nobody else has stored it, the voter must campaign itself. Like any
+// candidate, it needs a majority made of votes that do count.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
@@ -138,9 +142,10 @@ func (c *Core) awaitsAll() bool {
 		!c.foundersAgree(&c.previousBallot)
 }
 
-// openingConfiguration returns the first entry of this leader's term. A group's first leader records the incarnations
-// of the voters that granted it a vote or a pre-vote; the others are added later. It also draws a life ID, if the
-// group is new and those voters understand life IDs.
+// openingConfiguration returns the configuration that this leader appends as the first entry of its term. A group's
+// first leader adds the incarnations (data directory IDs) of the voters that granted it a vote or a pre-vote. The other
+// voters' IDs are added later. For a new group it also draws the life ID, a random ID of the group, unless one of those
+// voters runs a release without life IDs.
 func (c *Core) openingConfiguration() raft.Configuration {
 	first := c.configuration().Clone()
 	first.Life = c.life()
@@ -150,7 +155,8 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	message.SetIncarnations(&first, func(id raft.PeerID) uint64 {
 		n, _ := c.ballot.Answer(id)
 		if n == 0 {
-			n, _ = c.previousBallot.Answer(id) // fall back to the pre-vote
+			// The voter has not answered the vote request, so take its data directory ID from its pre-vote.
+			n, _ = c.previousBallot.Answer(id)
 		}
 		return n
 	})
@@ -166,14 +172,15 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// delaysCommands reports whether this leader must not append commands yet. It waits until a new group's life ID is
-// committed, until the initial voters have reported their schemas, and while a membership change drains the log.
+// delaysCommands reports whether this leader must not append commands yet. In a new group, commands wait until the
+// group's random ID is committed, and until the initial voters have reported which commands they can decode. Commands
+// also wait while a membership change needs the new voters to have the whole log.
 func (c *Core) delaysCommands() bool {
 	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas ||
 		c.drains()
 }
 
-// Handling a member that was started to bootstrap a group that already exists.
+// The functions below handle a member that tries to bootstrap a group that already exists.
 
 // loneFounderWait returns how long a sole voter waits after its start before it campaigns. A voter that is about to
 // bootstrap may have bootstrapped the group before, and then lost its disk. That group may have more members by now,
@@ -185,9 +192,9 @@ func (c *Core) loneFounderWait() time.Duration {
 	return min(c.o.ElectionTimeout, time.Second)
 }
 
-// foundedElsewhere reports whether a leader has sent this member an initial configuration in which it is the only
-// voter. A member that bootstraps alone votes for nobody else. So the group already exists, this member's disk was
-// replaced, and later entries name other members.
+// foundedElsewhere reports whether this member only seems to be the sole voter of a new group. That happens if it once
+// bootstrapped the group alone, lost its disk, and has now received just the initial configuration from the current
+// leader. The sign is a term in which it has not voted for itself, which a real sole voter never has.
 func (c *Core) foundedElsewhere() bool {
 	hard := c.tail.HardState()
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
@@ -222,10 +229,12 @@ func (c *Core) loneFounder() bool {
 		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
 }
 
-// meetsOldGroup reports whether m, which comes from another group, shows that this member should not have bootstrapped
-// its own group. That is the case if the other group counts this member as one of its members. A leader of protocol
-// revision 0 does not send that information, so for a leader the same origin is enough. If this member was imported
-// from a backup, only a leader's message counts, because the survivors of a lost quorum must not stop the repair.
+// meetsOldGroup reports whether m, which comes from another group of the same name, shows that this member bootstrapped
+// its own group by mistake. It does if the other group lists this member. Old releases don't send that information, so
+// a leader's message also counts if both groups began with the same peer list (origin).
+//
+// If this member was imported from a backup, only a leader's message counts. The survivors of a group that has lost its
+// quorum must not stop its replacement.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false
@@ -238,6 +247,6 @@ func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	return m.Envelope.Member && m.Envelope.Life != 0 && (sameOrigin || !imported)
 }
 
-// superseded reports whether this member has abandoned the group that it bootstrapped, after meeting the original
-// group.
+// superseded reports whether this member bootstrapped a group alone, and then abandoned it on finding that a group of
+// that name already existed.
 func (c *Core) superseded() bool { return c.loneFounder() && !c.votes() }

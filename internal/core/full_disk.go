@@ -41,11 +41,12 @@ type room struct {
 	reported int64
 	// backlogged is set while too many entries can't be compacted; see checkBacklog.
 	backlogged bool
-	// left equals reported, but is 0 while backlogged is set.
+	// left is the usable free space. It is the space that the store has reported, or 0 while too many entries can't be
+	// compacted.
 	left int64
 	// unwritten is the size of the entries that are not durable yet.
 	unwritten int64
-	// gathered is the part of unwritten that is in no write yet.
+	// gathered is the size of the appended entries that have not been handed to the store yet.
 	gathered int64
 	// wanted is the size of a refused command. It is reset to 0 once that command would fit.
 	wanted int64
@@ -53,7 +54,6 @@ type room struct {
 
 func newRoom() room { return room{reported: math.MaxInt64, left: math.MaxInt64} }
 
-// countAppended counts entries that were appended to the log.
 func (r *room) countAppended(entries []raft.Entry) {
 	for i := range entries {
 		r.gathered += int64(entries[i].FrameBytes())
@@ -103,7 +103,8 @@ func (c *Core) Room(now time.Duration, bytes int64) {
 	c.advance(now)
 	c.room.setLeft(bytes)
 	if c.room.full() {
-		c.compact() // stop keeping entries for slow followers
+		// Free some space. On a full disk, compaction also drops the entries that were kept for slow followers.
+		c.compact()
 	}
 }
 
@@ -174,7 +175,7 @@ func (c *Core) backlogLimit() int64 {
 	return limit
 }
 
-// Unsaved reports whether a snapshot is being taken, or the last attempt has failed.
+// Unsaved tells the core whether a snapshot is outstanding: one is being taken, or the last attempt has failed.
 func (c *Core) Unsaved(now time.Duration, unsaved bool) {
 	c.advance(now)
 	if !unsaved {
@@ -210,8 +211,8 @@ func (c *Core) checkBacklog() {
 	}
 }
 
-// hangsAtBound reports whether backlogLimit is exceeded because the state machine hangs. Installing a snapshot would
-// not help then: it would empty the log, but new entries would pile up again.
+// hangsAtBound reports whether the state machine hangs, and the unapplied entries have exceeded their size limit.
+// Installing a snapshot would not help: it would empty the log, but new entries would pile up again.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }
@@ -219,8 +220,8 @@ func (c *Core) hangsAtBound() bool {
 // Backlogged reports whether the log rejects commands because too many committed entries can't be compacted.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
-// Shed compacts the trailing entries, and the entries kept for older snapshots, because a shared log needs the space.
-// It keeps only the entries that followers are catching up on right now.
+// Shed compacts the log as far as the newest snapshot allows, because the log that this group shares with others needs
+// the space. Unlike normal compaction, it keeps older entries only for followers that are catching up right now.
 func (c *Core) Shed(now time.Duration) {
 	c.advance(now)
 	to := min(c.Covered(), c.tail.Durable(), c.applied)

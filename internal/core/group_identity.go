@@ -21,24 +21,25 @@ import (
 //   - The life ID is a random number that the first leader draws, like a cluster ID. It separates groups that were
 //     bootstrapped from the same origin, one after the other.
 //
-// Without it members of two groups would follow each other's leaders. Log Matching (§5.3) holds
-// only within one group: two groups have different entries under the same terms and indexes, so
-// their states would differ unnoticed.
+// Without an identity, members of two groups would follow each other's leaders. Two groups have different entries under
+// the same terms and indexes, which the consistency check (§5.3) can't detect.
 //
 // It changes two decisions of the paper. A message with another identity changes nothing, whatever its term, and both
 // sides report the mismatch. And a group's first leader appends no command until its life ID is committed.
 //
-// That wait is needed because the first leader may fail before its entry is committed, and the next leader draws
-// another life ID. So a life ID is tentative until it is known to be committed, and may be replaced like any
-// uncommitted entry. Members forget the commit index at a restart, but a command in the log proves that the life ID
-// is committed, so a member with data keeps its life ID.
+// The wait is needed because the first leader may fail before its entry is committed, and the next leader then draws
+// another life ID. So an uncommitted life ID is tentative, and may be replaced. Members forget the commit index at a
+// restart. But thanks to the wait, any command in the log proves that the life ID is committed, so a member with data
+// never gives up its ID.
 //
-// founding.go has the first election, and unknown_peers.go what a peer of the same group may ask
-// for. Docs: docs/internals/decisions/0015-a-group-knows-itself.md.
+// See founding.go for the first election, and unknown_peers.go for the checks on peers of the same group. Docs:
+// docs/internals/decisions/0015-a-group-knows-itself.md.
 
-// The two lowest bits of a life ID say how the group got it.
+// The two lowest bits of a group's life ID (its random unique ID) say how the ID was assigned.
 const (
-	lifeAdopted      = 1 // the group predates life IDs, and got one in an upgrade
+	// lifeAdopted means that an older release created the group without a unique ID, and the ID was added after an
+	// upgrade.
+	lifeAdopted      = 1
 	lifeFounded      = 2
 	lifeFoundedAlone = 3
 	lifeBits         = 3
@@ -46,7 +47,8 @@ const (
 
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
 
-// life returns the life ID of this member's group, or 0 if it has none.
+// life returns the group's life ID, a random number that distinguishes it from other groups with the same name. It
+// returns 0 if the group has none.
 func (c *Core) life() uint64 {
 	if c.revision() == envelope.Revision0 {
 		return 0
@@ -64,8 +66,8 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 	return nil
 }
 
-// tentativeFrom returns the first index with the current life ID if that ID is not yet known to be committed, so that
-// another may replace it. Otherwise it returns 0.
+// tentativeFrom returns the index of the entry that gave a new group its life ID (its random unique ID), as long as
+// that entry may be uncommitted, so that another leader may replace the ID. Otherwise it returns 0.
 func (c *Core) tentativeFrom() raft.Index {
 	life := c.life()
 	if life&lifeFounded == 0 {
@@ -81,8 +83,8 @@ func (c *Core) tentativeFrom() raft.Index {
 	}
 }
 
-// adoptLife gives a life ID to a group that has none, and reports whether it did. It waits until every member has the
-// configuration without an ID, so that no member still has the ID from an earlier attempt.
+// adoptLife assigns a life ID (a random unique ID) to a group that has none, and reports whether it did. It waits until
+// every member has the current configuration, so that no member still uses an ID from an earlier attempt.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
@@ -91,8 +93,8 @@ func (c *Core) adoptLife() bool {
 	}
 	next := conf.Clone()
 	if next.Life = c.formerLife(); next.Life == 0 {
-		// Derive the life ID from the voters' incarnations. They are random but rarely change, so repeated attempts to
-		// assign an ID mostly produce the same one.
+		// Derive the group's ID from the IDs of the voters' data directories. Those are random but rarely change, so
+		// repeated attempts mostly produce the same group ID.
 		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
 		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
@@ -101,10 +103,10 @@ func (c *Core) adoptLife() bool {
 	return true
 }
 
-// The identity in messages.
+// The functions below add the group's identity to outgoing messages, and check it in incoming ones.
 
-// identify adds the group's identity to a message. A member whose life ID is not known to be committed belongs to no
-// group yet, so it includes the ID only when it leads or campaigns.
+// identify adds the group's identity to a message. The group's random ID (its life ID) may still change until it is
+// known to be committed. Before then, a member sends that ID only when it leads or campaigns.
 func (c *Core) identify(m *raft.Message) {
 	conf, asks := c.configuration(), c.role == Leader
 	switch b := m.Body.(type) {
@@ -128,7 +130,8 @@ func (c *Core) identify(m *raft.Message) {
 	}
 }
 
-// originOf returns the origin in a message body, or 0 if it has none.
+// originOf returns the sender's origin, the checksum of its group's initial peer list. It returns 0 if the message
+// carries none.
 func originOf(body raft.Body) uint32 {
 	switch b := body.(type) {
 	case *message.AppendEntries:
@@ -175,14 +178,17 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader omitted its life ID from m only because it did not know that this member
-// understands life IDs. A member that belongs to a group follows that leader only after seeing the ID.
+// withholdsLife reports whether a leader sent m in the oldest message format, which lacks the group's unique ID (life
+// ID), although both sides support a newer format. A member that already belongs to a group must see the ID before it
+// follows that leader.
 func (c *Core) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
 	case *message.AppendEntries:
 		if b.Probe == 0 && m.From == c.leader && m.Term == c.term() {
-			return false // this member has already accepted a probe from this leader in this term
+			// The leader's identity was already checked, when this member accepted its first AppendEntries of this
+			// term.
+			return false
 		}
 	default:
 		return false
@@ -191,8 +197,8 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		(c.founded() || c.life() != 0)
 }
 
-// onHello schedules a heartbeat for a follower that has requested one. A follower does so after refusing a message
-// without the leader's life ID, and in a Host when its leader may be asleep.
+// onHello schedules a heartbeat for a follower that has requested one. A follower does so to learn which group the
+// leader belongs to, or to wake a leader that has stopped its heartbeats because the group was idle.
 func (c *Core) onHello(from raft.PeerID) {
 	c.onHeartbeatRequest(from)
 	if p := c.peer(from); p != nil {
@@ -200,8 +206,8 @@ func (c *Core) onHello(from raft.PeerID) {
 	}
 }
 
-// answerHello sends a heartbeat to a follower that has requested one with a Hello. If the follower is being probed, it
-// also allows the probe to be resent.
+// answerHello sends a heartbeat to a follower, if the follower has requested one with a Hello message. If the leader is
+// still probing for the follower's match index, it also allows the probing AppendEntries to be resent.
 func (c *Core) answerHello(p *follower) {
 	if !p.waits {
 		return
@@ -218,9 +224,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether the sender's life ID differs from the one that this member is bound to. If only one of the
-// two members has an ID, they normally belong to the same group, which is being upgraded. They belong to different
-// groups only if the group with the ID was bootstrapped without the other member.
+// otherLife reports whether m comes from another group, judging by the life ID, the random ID that a group gets at
+// bootstrap. If only one of the two members has an ID, they normally belong to one group that is being upgraded from a
+// release without IDs. The exception is if the group with the ID was bootstrapped without the other member.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.life()
 	switch {
@@ -237,9 +243,9 @@ func (c *Core) otherLife(m *raft.Message) bool {
 	return c.tentativeFrom() == 0
 }
 
-// dropTentativeLife truncates the entries that were written under an uncommitted life ID, if m comes from a leader
-// with a different life ID. Those entries may have the same terms and indexes as the leader's, so the usual
-// consistency check would not remove them.
+// dropTentativeLife truncates the entries of a failed attempt to bootstrap the group. Each attempt draws its own random
+// ID (life ID). An attempt has failed if its ID is uncommitted, and m comes from a leader with another ID. The usual
+// consistency check would miss those entries, because they may have the same terms and indexes as the leader's.
 func (c *Core) dropTentativeLife(m *raft.Message) {
 	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
 		return
@@ -267,8 +273,8 @@ func (c *Core) onMismatch(m *raft.Message) {
 		}
 	}
 	if m.Envelope.Tentative && !c.otherOrigin(m) {
-		// The sender's attempt to bootstrap has failed. It will follow this group's leader, so don't report a
-		// mismatch.
+		// The sender's group ID is uncommitted, and left over from a failed attempt to bootstrap this same group. The
+		// sender will follow this group's leader, so don't report it as a member of another group.
 		return
 	}
 	c.noteMismatch(m.From)
@@ -276,8 +282,8 @@ func (c *Core) onMismatch(m *raft.Message) {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
-		// Take a new incarnation, which has no vote. This member then never leads again, even after a restart, and its
-		// log stays intact.
+		// This member bootstrapped a duplicate of an existing group. Step down, and take a new data directory ID, which
+		// invalidates its own vote. It then never leads again, even after a restart, and its log stays intact.
 		c.becomeFollower(c.term(), "", errSuperseded)
 		c.renewIncarnation()
 	}
@@ -289,7 +295,7 @@ type mismatch struct {
 	heardAt time.Duration
 }
 
-// maxMismatches bounds the mismatches that are remembered.
+// maxMismatches limits how many peers a member remembers as belonging to another group with the same name.
 const maxMismatches = 16
 
 func (c *Core) noteMismatch(id raft.PeerID) {
@@ -313,23 +319,23 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	return list
 }
 
-// Logs with two life IDs. A member of protocol revision 0 (see compatibility.go) drops the life ID when it copies a
-// configuration, as the leader or into a snapshot. A later leader restores the former ID, or picks a new one if its
-// own log no longer has the former. Longer logs then contain two IDs, separated by configurations without one.
+// A log can contain two life IDs (random IDs of the group). An old release (protocol revision 0, see compatibility.go)
+// drops the ID when it copies a configuration, as the leader or into a snapshot. A later leader restores the ID, but
+// must pick a new one if its own log no longer has it. A longer log then has configurations with the old ID, then with
+// no ID, and then with the new ID.
 //
-// A member that replayed such a log would adopt the earlier ID, and refuse its own group from then on. The member
-// can't make an exception for this case, because after a restart its own state looks like that of a member of another
-// group. So a leader never sends entries with an earlier ID. A peer that lacks the first configuration after those
-// with the earlier ID gets a later snapshot instead.
+// A follower that received that log from the start would adopt the old ID, and then refuse its own group. It can't
+// detect this case, because after a restart it looks just like a member of another group. So a leader never sends
+// entries with the old ID. It sends a snapshot that covers the first configuration without an ID.
 //
-// That configuration is committed, because a leader adopts an ID only after the configuration without one is
-// committed. A member assumes this at startup, so that it can take the snapshot even if it can't commit anything
-// without the peer that waits for the snapshot.
+// That configuration is always committed, because a leader assigns a new ID only afterwards. A member therefore treats
+// it as committed at startup. Otherwise it might be unable to take the snapshot, because committing anything may
+// require the very follower that waits for the snapshot.
 
-// fromEarlierLife reports whether m may be a delayed message that carries this group's own earlier life ID. Only a
-// group that got its ID in an upgrade can have had an earlier one, and only in earlier terms. If m names its sender's
-// incarnation, that must be the incarnation in the configuration. A member of another group has a different
-// incarnation, which it sends as soon as it leads or campaigns.
+// fromEarlierLife reports whether m, which carries another life ID (the random ID of a group), may just be a delayed
+// message from before this group's ID changed. That requires that the group got its ID in an upgrade, and that m is
+// from an earlier term. If m names its sender's data directory, that must match the configuration too. This exposes
+// members of other groups, which name their directories whenever they lead or campaign.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -338,14 +344,15 @@ func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	return named == 0 || sameDataDir(c.configuration().Incarnation(m.From), named)
 }
 
-// lifeAt is the life ID of the configuration at an index, or 0 if it has none.
+// lifeAt pairs the index of a configuration with the random group ID (life ID) that it records, or 0 if it has none.
 type lifeAt struct {
 	index raft.Index
 	life  uint64
 }
 
-// recallLives records the life IDs of the stored configurations that the snapshot covers. c.tail starts without those
-// configurations, but they may still be sent to a follower.
+// recallLives runs at startup, and records the life IDs (random IDs of the group) in the configurations that the
+// snapshot covers but that are still in the log on disk. The in-memory log omits those configurations, but they may
+// still be sent to a follower.
 func (c *Core) recallLives(stored []raft.Entry) {
 	for _, e := range stored {
 		if e.Index < c.tail.First() || e.Index > c.box.Commit() {
@@ -357,8 +364,8 @@ func (c *Core) recallLives(stored []raft.Entry) {
 	}
 }
 
-// lives yields the life ID of each configuration in the log, newest first, including the configurations that the
-// snapshot covers.
+// lives yields the life ID (the random ID of the group) in each configuration of the log, newest first. It includes the
+// configurations that the snapshot covers.
 func (c *Core) lives(yield func(lifeAt) bool) {
 	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
 		if !yield(lifeAt{k.Index, k.Life}) {
@@ -372,7 +379,7 @@ func (c *Core) lives(yield func(lifeAt) bool) {
 	}
 }
 
-// formerLife returns the newest nonzero life ID in the log, or 0.
+// formerLife returns the life ID (the random ID of the group) in the newest configuration that has one, or 0.
 func (c *Core) formerLife() uint64 {
 	for at := range c.lives {
 		if at.life != 0 {
@@ -382,9 +389,9 @@ func (c *Core) formerLife() uint64 {
 	return 0
 }
 
-// earlierLifeEnd returns the index of the first configuration that follows the configurations with the previous life
-// ID. It returns 0 if the log has no previous ID. A leader needs to call it only once, because a leader never adds a
-// second ID to its own log.
+// earlierLifeEnd handles a log in which the group's random ID (life ID) has changed. It returns the index of the first
+// configuration that no longer has the old ID, or 0 if there is no old ID. A leader needs to call it only once, because
+// it never adds a second ID to its own log.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

@@ -11,29 +11,32 @@ import (
 // An interim leader is a member that normally may not lead, but leads just long enough to bring another voter up to
 // date. It campaigns, replicates its log, and transfers leadership.
 //
-// Without it a group could stay leaderless forever although a majority is up: the only voter that
-// may lead needs entries, or its vote back, and only a leader can give it those.
+// Without it a group could stay leaderless forever although a majority is up. The only voter that may lead might lack
+// entries, or have lost its vote along with its disk, and only a leader can repair either.
 //
-// It changes who may campaign ([Core.electable]), by lifting limits that other extensions have added to the paper. A
-// member campaigns as an interim leader after one of two signs:
+// It changes who may campaign ([Core.electable]), by overriding restrictions such as the priority NeverLeader. A member
+// campaigns as an interim leader in two cases:
 //
-//   - A voter that may lead campaigns, and this member refuses it because its own log is longer.
-//   - That voter would vote for this member, but does not campaign. It may lack the entry that lets
-//     it lead, or have no entry at all.
+//   - It has refused a candidate that may lead, because the candidate's log is shorter.
+//   - A voter that may lead keeps granting it pre-votes, but does not campaign. That voter may lack the configuration
+//     that lets it lead, or have an empty log.
 //
-// A voter that is down gives neither sign. The second sign must recur, because a voter that merely lacks a quorum
-// also gives it between two campaigns.
+// A voter that is down causes neither case. A single granted pre-vote is not enough, because a voter that does campaign
+// also grants pre-votes between its attempts.
 
-// grants is the period in which voters that may lead have granted this member pre-votes without campaigning
-// themselves. It is zero if there is no such period.
+// grants holds the first and the last time at which an electable voter granted this member a pre-vote instead of
+// campaigning itself. It is zero if that has not happened.
 type grants struct{ first, last time.Duration }
 
-// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. That is a sign that an
-// interim leader is needed, if the candidate may lead but this member has priority NeverLeader or lacks its state.
+// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. If the candidate may lead
+// but this member may not, the election could be stuck. So it records the time, and may later lead temporarily to bring
+// the candidate up to date.
 func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	conf := c.configuration()
 	self, member := conf.Peer(c.o.ID)
-	if !member { // this member is being removed, and its vote may still be needed
+	// If this member is being removed, take its priority from the previous configuration, in which its vote may still
+	// be needed.
+	if !member {
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
 	led := c.leader != "" && c.candidacy.reason != leaderBlocked && (!c.o.Witness || c.hearsLeader())
@@ -50,9 +53,9 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 // mustLeadInterim reports whether this member should campaign although it normally may not lead. It does so some time
 // after either of two events:
 //
-//   - It has refused a candidate with a shorter log. A witness does not wait after this event, because under load
-//     either follower may be ahead, so this is an ordinary failover. A member that has stepped aside waits longer, so
-//     that the others go first.
+//   - It has refused a candidate with a shorter log. A witness then campaigns at once, because under load it is often
+//     ahead of the other follower, so this is an ordinary failover. A member that has just stepped down, because it
+//     could not bring a voter up to date, waits longer so that the others go first.
 //   - A voter that may lead has kept granting it pre-votes without campaigning. The wait is needed because that voter
 //     may have just started, and still be waiting for voters of higher priority.
 func (c *Core) mustLeadInterim() bool {
@@ -67,8 +70,8 @@ func (c *Core) mustLeadInterim() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife is how long a granted pre-vote counts as a sign that an interim leader is needed. The grant must count
-// until the election timer fires again, so the result includes the timer's extension under overload.
+// grantLife returns how long a granted pre-vote counts as evidence that a voter is up but does not campaign. The
+// evidence must last until the election timer fires again, which takes longer under overload.
 func (c *Core) grantLife() time.Duration { return c.times.interimLeader + 2*c.timerSlack() }
 
 // lastPriorityDelay is how long the voters of the lowest priority wait for all others.
@@ -76,9 +79,11 @@ func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().priorityCount()) * c.o.ElectionTimeout
 }
 
-// isLeaderlessNeverLeader reports whether this member has no leader, and only the priority NeverLeader keeps it from
-// campaigning. It is false for a voter that has merely diverged, which must not volunteer its state. It is also false
-// among members of another library, which have their own timers, so that their silence proves nothing.
+// isLeaderlessNeverLeader reports whether this member has no leader, and only its configured priority NeverLeader keeps
+// it from campaigning. Such a member checks whether the other voters fail to campaign, and leads temporarily if so.
+//
+// A voter that is barred only because its state machine has diverged must not do that. Nor may a member whose peers run
+// another Raft library, because it can't know when they should have campaigned.
 func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -86,8 +91,9 @@ func (c *Core) isLeaderlessNeverLeader() bool {
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
-// lookForIdleVoters requests pre-votes from the voters that may lead, once each of them has had time to campaign. The
-// replies only show which voters are up, and never start a campaign directly; see noteIdleVoter.
+// lookForIdleVoters runs on a leaderless member with priority NeverLeader, to find electable voters that are up but
+// don't campaign. It requests pre-votes from them once each has had time to campaign. The replies go to noteIdleVoter,
+// and never start a campaign directly.
 func (c *Core) lookForIdleVoters() {
 	if !c.isLeaderlessNeverLeader() {
 		return
@@ -104,8 +110,9 @@ func (c *Core) lookForIdleVoters() {
 	})
 }
 
-// noteIdleVoter is called when a voter grants a pre-vote. That voter is up, has no leader, and has no entry that this
-// member lacks. Grants are still recorded while this member campaigns as an interim leader.
+// noteIdleVoter records that an electable voter has granted this member a pre-vote. So that voter is up and has no
+// leader, and its log is not ahead of this member's. If that lasts, this member campaigns despite its priority
+// NeverLeader. It keeps recording grants during that campaign.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
 	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
@@ -117,19 +124,22 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g.last = c.now
 }
 
-// noteGrantedCandidate clears the recorded grants when this member grants a pre-vote to a voter that may lead. If
-// that voter does not win, an interim leader would do no better.
+// noteGrantedCandidate is called when this member grants a pre-vote. If the candidate may lead, this member discards
+// its evidence that no such voter campaigns. Stepping in as an interim leader would be pointless: if the candidate
+// can't win, this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
 
-// askForInterimLeader runs on a voter that may lead, but whose vote does not count because its data directory was
-// replaced. Only a leader can restore its vote, and if all other voters have priority NeverLeader, nobody campaigns.
-// So the voter requests pre-votes with an empty log. Another voter that refuses this request then campaigns as an
-// interim leader; see noteRefusedCandidate. A voter that is recorded as diverged does the same, because the other
-// voters may have a later state comparison that clears its diverged mark.
+// askForInterimLeader prompts another voter to lead temporarily. It runs on a voter that can't campaign because its
+// disk was replaced. Only a leader can restore its vote, but all other voters may have priority NeverLeader. So it
+// requests pre-votes as if its log were empty. A voter that refuses the request then campaigns despite its priority;
+// see noteRefusedCandidate.
+//
+// A voter whose state machine is recorded as diverged does the same, because the others may have a newer configuration
+// that clears that record.
 func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)

@@ -7,38 +7,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Lease reads need no message. While a leader holds a lease no other member can lead, so it serves
-// linearizable reads from its own state (thesis §6.4.1), and work that only the leader may do can
-// run. Reads of bounded staleness are at the end of this file.
+// This file implements leader leases. While a leader holds a lease, no other member can lead. So the leader can serve
+// linearizable reads without sending a message (thesis §6.4.1), and can run the application's leader-only work.
+// Bounded-staleness reads are at the end of this file.
 //
 // Without a lease, every linearizable read waits for a round of heartbeats.
 //
-// A lease changes one decision of the paper: a voter that has promised it neither votes nor
-// campaigns until the promise ends ([Core.leaseForbidsVote]).
+// A lease changes one decision of the paper: a voter that has granted a lease neither votes nor campaigns until the
+// lease ends ([Core.leaseForbidsVote]).
 //
 //   - With each round of heartbeats, the leader asks its followers to vote for nobody else for one
 //     election timeout. A follower that promises this keeps its promise whatever happens to the
 //     leader or to the stream from it, and also after its own restart.
-//   - The lease counts from the start of the last round that a quorum has answered with that
-//     promise. (The number of a round is the time when it began.) It lasts an election timeout,
-//     less the share that clocks may be wrong by ([Core.leaseEnd]).
-//   - A leader that wants a successor releases its followers: it names its last round, and from
-//     then on that round and earlier ones give no lease. The successor passes the number on to the
-//     voters.
+//   - The lease begins at the start of the last round that a quorum has answered with that promise. (A round's number
+//     is its start time.) It lasts one election timeout, minus a margin for clock drift ([Core.leaseEnd]).
+//   - A leader that wants a successor gives up the leases from all rounds so far, and sends the last round's number to
+//     the successor. The successor includes the number in its vote requests, which releases the voters from their
+//     promises.
 //
 // The core only computes when the lease ends, and publishes that in Output.Readable. A lease read
 // is decided in one of two places:
 //
-//   - On the leader, in the caller's goroutine. Replica.AwaitFresh in internal/engine/replica/read.go has
-//     member.Readable.Lease compare the end with the clock, and then waits until the commit index is applied. If
-//     there is no lease, the read comes to [Core.ReadAfterLeaseMiss].
+//   - On the leader, the caller's goroutine checks that the lease has not ended, and waits until the commit index is
+//     applied (Replica.AwaitFresh in internal/engine/replica/read.go). Without a lease, the read goes to
+//     [Core.ReadAfterLeaseMiss].
 //   - A follower's read always goes to ReadAfterLeaseMiss, and the leader checks its lease in onReadIndex.
 //
-// Without a lease, voters drop a leader as soon as the stream from it breaks. So a lease makes
-// failover slower, and it is asked for only where something needs it. Docs:
-// docs/internals/decisions/0011-leases.md.
+// Without a lease, voters replace a leader as soon as its connection breaks. A lease makes failover slower, so a leader
+// requests one only if it is needed. Docs: docs/internals/decisions/0011-leases.md.
 
-// The leader's side.
+// The functions below are the leader's side of a lease.
 
 // leaseEnd returns the time before which no other member can lead, or 0 without a lease. Every lease read checks it.
 func (c *Core) leaseEnd() time.Duration {
@@ -86,15 +84,16 @@ func (c *Core) SetLeaderWork(now time.Duration, wanted, working bool) {
 	c.workWantsLease, c.workRuns = wanted, working
 }
 
-// releaseLease gives up the lease, and returns the round up to which followers are released.
+// releaseLease gives up this leader's lease, and returns the current heartbeat round. Replies to that round and earlier
+// ones no longer give the leader a lease.
 func (c *Core) releaseLease() uint64 {
 	c.leading.released = c.leading.round
 	return c.leading.released
 }
 
-// awaitEndOfWork reports whether a transfer must wait for work that depends on this leader's lease. Such work must
-// end before the next leader's begins. awaitEndOfWork releases the lease, which tells the work to stop. Commands wait
-// meanwhile, so the wait is limited to half an election timeout.
+// awaitEndOfWork reports whether a leadership transfer must wait for the application's leader-only work (WhileLeading)
+// to stop, so that it never runs on two members at once. It gives up the lease, which tells the work to stop. The group
+// accepts no commands meanwhile, so the wait is limited to half an election timeout.
 func (c *Core) awaitEndOfWork(t *transfer) bool {
 	if !c.workRuns || t.askedAt != 0 {
 		return false
@@ -106,9 +105,9 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 	return c.now-t.releasedAt < c.times.endOfWork
 }
 
-// earlierLease records the lease length for the heartbeat rounds that began before the election timeout last changed.
-// Such a round may be repeated with the new length, and a reply does not say which length it promises. So the leader
-// assumes the shorter length.
+// earlierLease is the lease duration for the heartbeat rounds that began before the election timeout last changed. A
+// heartbeat of such a round may have been sent with the old duration and resent with the new one. The reply does not
+// say which the follower granted, so the leader assumes the shorter.
 type earlierLease struct {
 	// round is the last heartbeat round before the election timeout changed.
 	round  uint64
@@ -120,8 +119,8 @@ type earlierLease struct {
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
-		// The record of the previous change is about to be overwritten, so its rounds must no longer count for a
-		// lease.
+		// Stop deriving a lease from the heartbeat rounds before the previous change of the election timeout, because
+		// the record of their lease duration is overwritten below.
 		l.released = max(l.released, l.beforeTimeoutChange.round)
 	} else {
 		length = min(length, l.beforeTimeoutChange.length)
@@ -129,9 +128,9 @@ func (c *Core) changeLease(to time.Duration) {
 	l.beforeTimeoutChange = earlierLease{l.round, length}
 }
 
-// roundInterval returns the time until the next heartbeat round. The interval is shorter just after the election
-// timeout was raised. A follower's longer lease promise counts only once it is durable, so the leader needs a second
-// round before the old lease ends.
+// roundInterval returns the time until the next heartbeat round. It is shorter just after the election timeout was
+// raised. Followers must store the longer lease duration on disk before they grant it, so renewing the lease takes two
+// rounds, and both must finish before the old lease ends.
 func (c *Core) roundInterval() time.Duration {
 	f := c.leading.beforeTimeoutChange
 	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
@@ -143,7 +142,7 @@ func (c *Core) roundInterval() time.Duration {
 	return c.o.HeartbeatInterval
 }
 
-// The follower's side.
+// The functions below are the follower's side of a lease. A follower grants one by promising not to vote for a while.
 
 // maxLease limits the lease that a leader may request, because a follower can't revoke its promise.
 const maxLease = time.Hour
@@ -151,32 +150,36 @@ const maxLease = time.Hour
 // leasePromise is the promise to vote only for the leader of a term.
 type leasePromise struct {
 	term raft.Term
-	// round is the last heartbeat round in which the promise was given.
+	// round is the last heartbeat round in which this follower granted the leader a lease.
 	round uint64
 	until time.Duration
-	// preRestartUntil is when a promise from before this member's restart ends at the latest. Its round is unknown,
-	// so it can't be released early.
+	// preRestartUntil is the latest possible end of a lease that this member granted before it restarted. The leader
+	// can't cancel that lease early, because it cancels leases by heartbeat round, and this member has forgotten the
+	// round.
 	preRestartUntil time.Duration
-	// longestUntil is the end of the last promise that was as long as the lease duration in the hard state.
+	// longestUntil is the time until which the lease duration in the hard state must not be lowered, because a lease
+	// that this member granted for that full duration is still running.
 	longestUntil time.Duration
 }
 
-// rememberedPromise returns the lease promise of a member that has just started. It does not know when the promise
-// was given, so it counts from now.
+// rememberedPromise restores, at startup, this member's promise not to vote during the leader's lease. The hard state
+// has only the lease's duration, so the full duration counts from now.
 func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	until := now + min(max(hard.Lease, 0), maxLease)
 	return leasePromise{term: hard.Term, until: until, preRestartUntil: until, longestUntil: until}
 }
 
-// promiseLease makes the lease promise that a heartbeat asks for, and reports whether the promise is durable. A
-// promise that is not durable yet already binds this member, but the leader can rely on it only from the next round.
+// promiseLease grants the lease that a heartbeat requests: this member promises not to vote for that long. It reports
+// whether the promise is on disk. If not, this member already keeps the promise, but the leader can't rely on it until
+// a later heartbeat.
 func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	if b.Lease <= 0 || b.Lease > maxLease {
 		return false
 	}
 	if p := &c.promise; p.term == c.term() {
 		p.round, p.until = max(p.round, b.Round), max(p.until, c.now+b.Lease)
-	} else { // the previous leader's lease is over, or this leader could not have been elected
+	} else {
+		// Forget the lease granted to the previous leader. It must be over, because a new leader was elected.
 		*p = leasePromise{term: c.term(), round: b.Round, until: c.now + b.Lease}
 	}
 	if c.tail.HardState().Lease < b.Lease {
@@ -198,8 +201,8 @@ func (c *Core) shortenLeaseAt() time.Duration {
 	return max(c.promise.longestUntil, c.now)
 }
 
-// shortenLease lowers the lease duration in the hard state when that is due. The new value still covers the remaining
-// lease promises.
+// shortenLease lowers the lease duration in the hard state after the election timeout was reduced. The new value still
+// covers the remaining time of every lease that this member has granted.
 func (c *Core) shortenLease() {
 	if p := &c.promise; c.now >= c.shortenLeaseAt() {
 		c.tail.SetLease(max(p.until-c.now, c.o.ElectionTimeout))
@@ -207,7 +210,8 @@ func (c *Core) shortenLease() {
 	}
 }
 
-// outstandingLease returns the lease duration to store in a new hard state, or 0 if no promise is outstanding.
+// outstandingLease returns the lease duration to store in a new hard state, or 0 if every lease that this member has
+// granted has expired.
 func (c *Core) outstandingLease() time.Duration {
 	if c.now < c.promise.until {
 		return c.tail.HardState().Lease
@@ -215,24 +219,26 @@ func (c *Core) outstandingLease() time.Duration {
 	return 0
 }
 
-// leaseForbidsVote reports whether a lease promise forbids this member to vote or campaign in the given term.
-// released is the round up to which the previous term's leader has released its followers, or 0.
+// leaseForbidsVote reports whether this member must not vote or campaign in the given term, because a lease that it
+// granted to a leader is still running. released is the last heartbeat round whose lease the previous term's leader has
+// given up, or 0.
 func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 	p := &c.promise
 	if c.now >= p.until {
 		return false
 	}
-	if released != 0 && p.term+1 < term { // another leader was elected after the one that received the promise
+	// The lease is over if another leader has been elected since this member granted it.
+	if released != 0 && p.term+1 < term {
 		return false
 	}
-	// The promise has not expired, so it binds unless its leader has released it. A release requires three things. The
-	// vote is for the term right after the promise's. The release covers the promise's round. And any promise from
-	// before a restart has expired, because the round of such a promise is unknown.
+	// The lease has not expired, so it forbids the vote unless its leader has given it up. The release must come from
+	// the term in which this member granted the lease, and cover the heartbeat round in which it last did so. A lease
+	// from before a restart can only expire, because its round is unknown.
 	isReleased := p.term+1 == term && p.round <= released && c.now >= p.preRestartUntil
 	return !isReleased
 }
 
-// Reads of bounded staleness.
+// The rest of this file supports bounded-staleness reads, which accept state up to a given age.
 
 // Fresh says how old a member's state may be: everything that was acknowledged anywhere before At
 // is in the log up to Index. Once Index is applied, the state is at most as old as At.
@@ -246,8 +252,9 @@ type Fresh struct {
 	Index raft.Index
 }
 
-// learnFresh stores f if it is newer than c.fresh. It ignores measurements from before the last wall clock jump. The
-// index may decrease, because the log may be shorter after [Core.ResetPeers].
+// learnFresh updates the staleness bound of this member's state, if f is more recent than the current bound. It ignores
+// measurements from before the last wall clock jump. The index may decrease, because [Core.ResetPeers] may have
+// shortened the log.
 func (c *Core) learnFresh(f Fresh) {
 	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.LastJump() {
 		c.fresh = f
@@ -258,22 +265,25 @@ func (c *Core) learnFresh(f Fresh) {
 // start. So if the leader returns a reading from before a restart, this member does not mistake it for a recent one.
 func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.StartNonce }
 
-// learnFreshness updates how fresh this follower's state is. f holds a clock reading that the follower sent earlier,
-// and a commit index that the leader confirmed after receiving that reading.
+// learnFreshness updates this follower's staleness bound from a heartbeat. In f, the leader echoes a timestamp that the
+// follower sent earlier, with a commit index that covers every write acknowledged before that time.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.StartNonce), f.Index})
 	}
 }
 
-// freshnessRound is a heartbeat round that confirms, for all followers, the commit index at the time when the round
-// began.
+// freshnessRound is a heartbeat round in flight, and the commit index at its start. Once a quorum has answered the
+// round, followers can use that index for bounded-staleness reads.
 type freshnessRound struct {
-	round uint64 // 0 if no round is open
+	// round identifies the heartbeat round that awaits a quorum of replies, or is 0 if there is none.
+	round uint64
 	index raft.Index
 }
 
-// beginFreshnessRound associates the followers' latest clock readings with the round that is beginning.
+// beginFreshnessRound saves the commit index and each follower's latest timestamp at the start of a heartbeat round.
+// Once a quorum has answered the round, the leader sends both back, which tells the follower how stale its state can be
+// at most.
 func (c *Core) beginFreshnessRound() {
 	l := c.leading
 	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
@@ -281,7 +291,7 @@ func (c *Core) beginFreshnessRound() {
 	}
 	l.freshness = freshnessRound{l.round, c.box.Commit()}
 	for _, p := range l.peers {
-		p.Inquiry = p.Clock // the follower's last clock reading before this round
+		p.Inquiry = p.Clock
 	}
 }
 

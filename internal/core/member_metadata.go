@@ -13,17 +13,16 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Member metadata is what a configuration says about its members besides who they are: their
-// versions, labels and schemas, and whose state has diverged. Followers report theirs, and the
-// leader appends a configuration with the same members and the new metadata. Package metadata has
-// the rules.
+// This file maintains the member metadata in a configuration: each member's state machine version, its labels, its
+// schema (which commands it can decode), and whether its state has diverged from the others'. Followers report their
+// metadata, and the leader appends a configuration with the same members and the new metadata. Package metadata has the
+// rules.
 //
-// Without it a command could reach a state machine that is too old to apply it, and a member with a
-// wrong state could pass that state on.
+// Without it a command could reach a state machine that is too old to apply it, and a member with a wrong state could
+// spread that state through snapshots.
 //
-// It changes three decisions of the paper: a leader refuses a command that some member could not
-// apply, it refuses a new voter that runs too old a version, and it sends no snapshot while its own
-// state has diverged.
+// It changes three decisions of the paper: a leader refuses a command that some member could not apply, it refuses a
+// new voter whose version is too old, and it sends no snapshot while its own state has diverged.
 
 // report sends this member's metadata to the leader, if the configuration lacks some of it. It runs after a heartbeat
 // reply. Reads may cause many heartbeats, so reports are rate-limited.
@@ -65,7 +64,8 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 		return c.metadata.Report(c.leading.round)
 	}
 	if s := c.peerRevision(id); s != nil && s.understands == envelope.Revision0 {
-		return &message.Report{} // a member of revision 0 has no version and no labels
+		// The peer runs an old release that has neither state machine versions nor labels, so its report is empty.
+		return &message.Report{}
 	}
 	p := c.peer(id)
 	if p == nil || p.report == nil || c.now-time.Duration(p.report.Round) > c.times.revision {
@@ -74,16 +74,17 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	return p.report
 }
 
-// reviewDue reports whether this member leads, and should now compare the members' reports with the metadata in the
-// configuration. The group must have a life ID, which it gets once all members understand protocol revision 1. A
-// member that is later downgraded to revision 0 ignores the metadata.
+// reviewDue reports whether this member leads, and should now compare the metadata that the members have reported with
+// the configuration. It is false until all members have been upgraded to a release that supports metadata, which a
+// nonzero Configuration.Life shows. A member that is downgraded afterwards ignores the metadata.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
 		c.revision() != envelope.Revision0
 }
 
-// reviewMetadata appends a configuration with new metadata, if the reports have any.
+// reviewMetadata appends a configuration with updated metadata, if the members have reported changes, for example to
+// their versions or labels.
 func (c *Core) reviewMetadata() {
 	if !c.reviewDue() {
 		return
@@ -128,17 +129,21 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 	return h
 }
 
-// The group's version, and which commands and new voters it admits. Package metadata raises it.
+// The functions below check commands and new voters against the group's state machine version. Package metadata decides
+// when that version rises.
 
-// WithholdVersions keeps the group's version at least the given number below Options.Version. That keeps a downgrade
-// of the member's Host possible while the Host's other groups still wait for their upgrade.
+// WithholdVersions keeps the group's state machine version from rising above Options.Version minus versions. A Host
+// uses it while some of its other groups can't be upgraded yet. A group's version never decreases, so raising it in one
+// group would rule out a downgrade of the whole Host.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	// Keep reporting a higher version until the leader's copies of the older reports have expired.
+	// If this call allows a higher version than before, keep telling the leader so until this member's earlier reports,
+	// which allowed less, have expired there.
 	c.metadata.Withhold(versions, now+2*c.times.revision)
 }
 
-// versionRises reports whether this leader expects to raise the version once it has new reports.
+// versionRises reports whether this leader expects to raise the group's state machine version soon, because all members
+// seem to allow a higher one.
 func (c *Core) versionRises() bool {
 	conf := c.configuration()
 	holdsBack := func(p raft.Peer) bool {
@@ -160,8 +165,8 @@ func (c *Core) admitVersion(needs uint32) error {
 	return nil
 }
 
-// checkJoinerVersion reports whether a new voter is known to run the group's version. An error
-// means that it does not: it would stop as soon as the group depends on it.
+// checkJoinerVersion reports whether a new voter is known to support the group's state machine version. It returns an
+// error if the voter's version is too old, because that voter would stop just when the quorum begins to depend on it.
 func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 	conf := c.configuration()
 	if conf.Version == 0 || isWitness(j.peer) {
@@ -174,7 +179,8 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 	if runs >= conf.Version {
 		return true, nil
 	}
-	// A program without a version never sends a report, so wait for a report only for a limited time.
+	// Wait only a limited time for the new voter to report its state machine version. An application that sets no
+	// version never reports one.
 	if r == nil {
 		if j.unreportedAt == 0 || !c.peer(j.peer.ID).HasReplied {
 			j.unreportedAt = c.now
@@ -203,12 +209,12 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 	return c.o.Schema
 }
 
-// schemaNews returns this member's schema if the leader should record it now, or "".
+// schemaNews returns this member's schema (the description of the commands that it can decode) if the leader should
+// record it now, or "".
 //
-// The member reports its schema only after it has applied the entries that were committed when it caught up. If its
-// program fails on those entries, its schema must not block the other members' commands. The member also does not
-// report to a leader of an earlier release, which would never record a schema. A leader that supports schemas shows
-// that by recording its own schema in the first entry of its term.
+// A recorded schema restricts the whole group's commands. So the member first applies the entries that were committed
+// when it caught up, to show that its program works. A follower also waits until the leader's own schema is recorded,
+// because a leader without one may run an older release that never records schemas.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -222,14 +228,15 @@ func (c *Core) schemaNews() string {
 	return own
 }
 
-// arriving reports whether a member with a schema has yet to apply the entries that were committed when it first
-// caught up.
+// arriving reports whether it is too early for this member to report which commands it can decode (Options.Schema). It
+// must first catch up with the leader, and apply the entries that were committed at that point.
 func (c *Core) arriving() bool {
 	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
 }
 
-// advanceSchemas reports this member's schema once to each leader, without waiting for a heartbeat. On a group's
-// first leader, it also ends the wait for those reports.
+// advanceSchemas tells each new leader once which commands this member can decode (its schema), without waiting for a
+// heartbeat. A group's first leader delays commands until it has the voters' schemas, and advanceSchemas also ends that
+// delay.
 func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
@@ -251,16 +258,17 @@ func (c *Core) advanceSchemas() {
 	}
 }
 
-// owesSchema reports whether a peer took part in the bootstrap election, and has not reported its schema yet.
+// owesSchema reports whether a peer voted in the group's first election, and has yet to report which commands it can
+// decode (its schema).
 func (c *Core) owesSchema(p *follower) bool {
 	conf := c.configuration()
 	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == "" &&
 		!conf.IsWitness(p.ID)
 }
 
-// openSchemas records this leader's schema in the first entry of its term, so that followers see that the leader
-// supports schemas. If the leader already has a recorded schema, openSchemas keeps it, because the leader may not have
-// applied its log.
+// openSchemas records this leader's schema (which commands it can decode) in the first entry of its term. That shows
+// followers that the leader supports schemas. A schema that is already recorded for the leader is not replaced yet,
+// because the leader's new program may not have proven that it can apply the log.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
@@ -298,7 +306,8 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 		return nil
 	}
 	if kind == raft.EntrySession {
-		s, _ := message.DecodeSession(cmd) // admitKind rejects undecodable data
+		// The error can be ignored here, because admitKind rejects a command that can't be decoded.
+		s, _ := message.DecodeSession(cmd)
 		cmd = s.Command
 	}
 	conf := c.configuration()
@@ -332,7 +341,8 @@ func (c *Core) checkCommand(cmd []byte, schema string) error {
 	return c.o.CheckCommand(cmd, schema, c.configuration().Version)
 }
 
-// Comparisons of the members' states: the inputs and the schedule. Package metadata compares.
+// The functions below request and schedule state comparisons, which check that all members' state machines have the
+// same digest. Package metadata evaluates the digests.
 
 // Digested reports the digest of this member's state at the index of a pending state comparison.
 func (c *Core) Digested(now time.Duration, d message.Digest) {
@@ -340,8 +350,8 @@ func (c *Core) Digested(now time.Duration, d message.Digest) {
 	c.metadata.Digested(now, d)
 }
 
-// VerifyAfter asks for a comparison of the states at a later index than i, which is committed. The
-// result appears in the configuration.
+// VerifyAfter requests a comparison of all members' state machines at some index above i. Index i must be committed.
+// The result appears in Configuration.Verification.
 func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.advance(now)
 	c.metadata.VerifyAfter(i)
@@ -382,18 +392,19 @@ func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// Divergence. A member whose state has diverged may have to lead (interim_leader.go). Its log is sound, so it sends
-// entries. But it offers no snapshot. The receiver would get the wrong state, and in the next comparison the two wrong
-// states would outvote the right one. A peer that needs a snapshot waits for another leader. Some voter can be that
-// leader, because a majority has stored what any snapshot covers, and only a minority can be named as diverged.
+// A member whose state machine has diverged from the majority's may still have to lead (interim_leader.go). Its log is
+// correct, so it sends entries. But it sends no snapshot, because that would copy the wrong state, which could then
+// become the majority. A peer that needs a snapshot waits for another leader. A suitable voter exists: a majority has
+// stored the entries that any snapshot covers, and only a minority can be marked as diverged.
 //
-// Snapshots that the member took while it was marked as diverged stay suspect afterwards, so it takes a new one. The
-// configuration records the diverged members, so all of this survives a restart.
+// Once the member is no longer marked as diverged, it takes a new snapshot, because its earlier ones may be wrong. The
+// marks are stored in the configuration, so they survive a restart.
 
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
 
-// divergenceCache remembers the result of divergenceEnd for one configuration of one leadership.
+// divergenceCache caches the result of [Core.divergenceEnd], which is valid until the term or the configuration
+// changes.
 type divergenceCache struct {
 	term               raft.Term
 	configuration, end raft.Index
@@ -404,8 +415,9 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// divergenceEnd returns the index of the configuration that last cleared this leader's diverged mark. It returns 0 if
-// the log never marks this leader, and noSnapshot while the mark is still set.
+// divergenceEnd returns the index from which the configurations no longer list this leader's state machine as diverged.
+// Snapshots before that index may contain wrong state. It returns 0 if the leader was never listed, and noSnapshot if
+// it still is.
 func (c *Core) divergenceEnd() raft.Index {
 	conf, known := c.configuration(), &c.divergence
 	if known.term != c.term() || known.configuration != conf.Index {
@@ -420,10 +432,12 @@ func (c *Core) divergenceEnd() raft.Index {
 	return known.end
 }
 
-// firstToOffer returns the entry that a snapshot must cover before this leader may offer it.
+// firstToOffer returns the index that a snapshot must cover before this leader may send it. An older snapshot may
+// contain an outdated group ID, or state that had diverged from the other members'.
 func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.divergenceEnd()) }
 
-// withdrawOffer ends a follower's install of a snapshot that may have this leader's diverged state.
+// withdrawOffer stops offering a snapshot to a follower if the snapshot may date from a time when this leader's state
+// machine had diverged from the majority's.
 func (c *Core) withdrawOffer(p *follower) {
 	if p.State == replicator.Snapshot && p.Installing.Last.Index < c.divergenceEnd() {
 		p.Retreat(p.Next)

@@ -65,7 +65,8 @@ type Install struct {
 	Meta raft.SnapshotMeta
 }
 
-// Readable says which reads a member can serve without asking anybody.
+// Readable holds the state that a member needs to serve lease reads and bounded-staleness reads without sending a
+// message.
 type Readable struct {
 	// LeaseEnd is the time before which no other member can lead, or 0 without a lease. Until then, every
 	// acknowledged write is in the log at or below Committed.
@@ -111,7 +112,8 @@ type Output struct {
 	// Apply holds the next committed entries. The caller reports progress with [Core.Applied].
 	Apply   []raft.Entry
 	Fetches []Fetch
-	// Install replaces any earlier install. The caller reports the result with [Core.Installed].
+	// Install, if not nil, asks the caller to install another member's snapshot, and cancels any install in progress.
+	// The caller reports the result with [Core.Installed].
 	Install *Install
 	// Restore is a snapshot to load into the state machine after Apply. The caller reports it with [Core.Applied].
 	Restore *raft.SnapshotMeta
@@ -132,11 +134,12 @@ type Output struct {
 	Cause     error
 	Committed raft.Index
 
-	// Readable serves reads that bypass the core. The caller must publish it before carrying out anything else,
-	// because a message in this same output may let another member lead.
+	// Readable holds the lease and the staleness bound, with which other goroutines serve reads without calling the
+	// core. The caller must publish it to them before it handles the rest of the output. The lease may just have been
+	// given up, and a message in this output may let another member lead.
 	Readable Readable
 
-	// OutcomeUnknown, if nonzero, means that this member may never learn the outcome of commands that were appended
-	// above Committed in this term or earlier.
+	// OutcomeUnknown, if nonzero, is the last term whose pending commands have an unknown outcome. This member may
+	// never learn whether those above the index Committed were committed.
 	OutcomeUnknown raft.Term
 }

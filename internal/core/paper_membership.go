@@ -99,7 +99,8 @@ func (c *Core) beginChange(ch *Change) error {
 	case l == nil:
 		return raft.ErrNotLeader
 	case l.transfer.until != 0 || !c.votes() || c.o.Witness:
-		return raft.ErrTransferring // in each of these cases, the leader is about to transfer leadership
+		// A transfer is running or imminent: a leader that is a witness, or has no vote, always hands over leadership.
+		return raft.ErrTransferring
 	}
 	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
 		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
@@ -156,8 +157,8 @@ func (c *Core) unchangedSince(i raft.Index) bool {
 	return now.Index == i && now.SameMembers(conf)
 }
 
-// repeats reports whether ch is a retry of the last change that was begun. That is so if every configuration after
-// ch.IfIndex is either a copy of the one at ch.IfIndex, or the result of ch's edits, possibly still joint.
+// repeats reports whether ch is a retry of the last membership change that was begun. It is if the membership has
+// changed since ch.IfIndex only by ch's own edits, even if the change is still in its joint phase.
 func (c *Core) repeats(ch *Change) bool {
 	was := c.tail.ConfigurationAt(ch.IfIndex)
 	target, err := message.ApplyEdits(was, ch.Edits)
@@ -200,8 +201,6 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 	}
 }
 
-// The steps of a change.
-
 // advanceChange takes the next step of a membership change, including a change that an earlier leader began. At most
 // one configuration is uncommitted at a time. No change is appended before an entry of the leader's own term is
 // committed, which avoids the 2015 bug in single-server changes.
@@ -228,7 +227,9 @@ func (c *Core) advanceChange() {
 			c.endChange(Changed{Configuration: conf.Clone()})
 		case ch.appended:
 			invariant.Check(false, "a change ends in the configuration that it was for")
-		case l.transfer.until != 0: // the next leader decides about the membership
+		// Don't advance the membership change during a leadership transfer. The next leader decides about the
+		// membership.
+		case l.transfer.until != 0:
 		default:
 			ready, err := c.prepareVoters(ch)
 			if err != nil {
@@ -238,7 +239,9 @@ func (c *Core) advanceChange() {
 			if ready {
 				ch.appended = true
 				next := ch.target.Clone()
-				message.CopyMetadata(&next, conf) // the current metadata may be newer than the target's
+				// Use the current member metadata, which may have been updated since the membership change was
+				// requested.
+				message.CopyMetadata(&next, conf)
 				if !message.SameVoters(conf, &next) {
 					next.Outgoing = slices.Clone(conf.Voters)
 				}
@@ -309,7 +312,8 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 }
 
 // caughtUp reports whether a peer keeps up with the log and has the current configuration, so that it is useful as a
-// voter at once. A rolled-back peer is not caught up, because it is about to get a new incarnation.
+// voter at once. It is false for a peer that has lost acknowledged entries, which must first take a new data directory
+// ID.
 func (c *Core) caughtUp(p *follower) bool {
 	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
@@ -400,8 +404,6 @@ func (c *Core) answerChange(ch *change, result Changed) {
 	}
 }
 
-// Tracking the peers that receive the log.
-
 // syncFollowers keeps one record for every peer that receives the log: members, peers being added, and recently
 // removed peers. A new peer gets a heartbeat first. If it is waiting to be added it knows no addresses, and can reply
 // only because the heartbeat carries the leader's.
@@ -466,7 +468,7 @@ func (c *Core) releaseLeavers() {
 	}
 }
 
-// How a member learns that it was removed.
+// The functions below determine whether a member was removed from the group.
 
 // removed reports whether this member was removed from the group. Either a voter said so, or the newest configuration
 // is committed and lacks this member although an earlier one had it. If the log has no configuration, the leader is

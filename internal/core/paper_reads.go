@@ -83,7 +83,7 @@ func (c *Core) startReads() {
 	if c.now >= c.nextRoundAt() {
 		c.sendReadRound()
 	}
-	c.askSkippedVoters() // see fast_paths.go
+	c.askSkippedVoters()
 	c.requestReadIndex(&c.reads.byQuorum, false)
 	c.requestReadIndex(&c.reads.byLease, true)
 }
@@ -107,7 +107,7 @@ func (c *Core) failReads(old *roleState) {
 	}
 }
 
-// A leader confirms that it still leads.
+// The functions below run on the leader, which confirms that it still leads before it answers a read.
 
 // nextRoundAt returns when a leader may send the next round for reads.
 func (c *Core) nextRoundAt() time.Duration {
@@ -138,8 +138,8 @@ func (c *Core) sendReadRound() {
 	c.readRoundSent()
 }
 
-// readRoundSent assigns the waiting reads to the heartbeat round that was just sent. The reads keep waiting until an
-// entry of the leader's own term is committed, because before then the leader does not know the commit index (§8).
+// readRoundSent assigns the waiting reads to the heartbeat round that was just sent. It does nothing until the leader
+// has committed an entry of its own term, because before then the leader's commit index may be out of date (§8).
 func (c *Core) readRoundSent() {
 	r := &c.reads
 	if !c.box.OwnTermCommitted() {
@@ -207,16 +207,14 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from, lease: b.Lease})
 }
 
-// confirmedByRequest reports whether a read index request needs no heartbeat round, because this leader and the
-// requesting follower form a quorum.
+// confirmedByRequest reports whether a follower's read index request needs no heartbeat round, because this leader and
+// that follower form a quorum.
 //
-// The follower sent the request in this term, after its reads began. So the request proves as much as a heartbeat
-// reply would, even if it is delayed or duplicated. It therefore counts as a heartbeat reply, under the same
-// conditions: it must come from the incarnation that counts, and the follower must still have every entry that it
-// acknowledged. Otherwise the follower may have forgotten a later term, which a round would reveal (see
-// disk_identity.go).
+// The follower sent the request in this term, after its reads began. So for those reads, and no others, the request
+// confirms the leadership just as a heartbeat reply would, even if it is delayed or duplicated.
 //
-// The request proves nothing about other reads, so it is not recorded.
+// As with a heartbeat reply, the follower must still have its recorded data directory, and every entry that it
+// acknowledged. Otherwise it may have forgotten a later term (see disk_identity.go).
 func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
 	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
 		return false
@@ -230,7 +228,7 @@ func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
 	}) != 0
 }
 
-// A follower asks its leader for the index.
+// The code below runs on a follower, which asks its leader for a read index.
 
 // readRequests tracks a follower's requests for a read index. An index is valid for every read that began before it
 // was requested, so one reply also settles all earlier requests.
@@ -277,7 +275,9 @@ func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 	}
 	c.lastReadIndexID++
 	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked}
-	if c.understands(c.leader, envelope.Revision3) { // see confirmedByRequest
+	// Show the leader that this follower has lost no data. The leader can then count the request as a heartbeat reply,
+	// which may save it a heartbeat round; see confirmedByRequest.
+	if c.understands(c.leader, envelope.Revision3) {
 		next.Incarnation, next.Received = c.incarnation(), c.verified
 	}
 	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()

@@ -45,7 +45,7 @@ type transfer struct {
 	// agreed is set once the target has this leader's pre-vote, and so may win.
 	agreed bool
 
-	// releasedAt is when work that depends on the lease was told to stop, or 0.
+	// releasedAt is when the leader gave up its lease in order to stop the application's leader-only work, or 0.
 	releasedAt time.Duration
 }
 
@@ -165,7 +165,9 @@ func (c *Core) advanceTransfer() {
 		return // accepted commands are committed first, so that every caller learns the outcome
 	}
 	if c.awaitsReplay(t, p) {
-		if !t.polled { // the target's last reply may be a heartbeat interval old
+		// Send one extra heartbeat to learn the target's applied index, because its last reply may be a heartbeat
+		// interval old.
+		if !t.polled {
 			t.polled = true
 			c.sendHeartbeat(p)
 		}
@@ -277,8 +279,9 @@ func (c *Core) settleHandovers() {
 	c.handovers = nil
 }
 
-// successor returns the best-ranked voter that has replied recently, or "" if there is none. A leader that can't
-// accept commands tries each voter that could, in turn.
+// successor returns the best target for a leadership transfer among the voters that have replied recently, or "". If
+// this leader can't accept commands, it prefers the voter with the fewest failed transfers, so that every suitable
+// voter gets tried.
 func (c *Core) successor() (id raft.PeerID) {
 	var best rank
 	var declined int

@@ -64,9 +64,9 @@ func (l ranking) rank(id raft.PeerID) rank {
 // DefaultGroup is the name of a group that was given none.
 const DefaultGroup raft.GroupID = "default"
 
-// tieBreak orders voters of otherwise equal rank. It depends on the group's name, so that the leaderships of a failed
-// process spread over the other processes. The default group is alone in its process, and uses the order of its voter
-// list, as people expect.
+// tieBreak orders voters of otherwise equal rank. The order differs from group to group, so that the groups that a
+// failed process led get their new leaders on different processes. The default group is alone in its process, so it
+// simply uses the order of its voter list.
 func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	if l.group == DefaultGroup {
 		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
@@ -125,8 +125,6 @@ func (c *Core) followerRank(p *follower) rank {
 	return m
 }
 
-// Deciding whether a member could lead now.
-
 // fitness says how well this member could lead now. The values are ordered from best to worst.
 type fitness uint8
 
@@ -167,13 +165,14 @@ func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.applyTarget.overdue, c.box.Commit())
 }
 
-// needsReplay reports whether this member's state machine is far behind its log, even if the member
-// does not know yet how much of the log is committed. The first entry is never a command.
+// needsReplay reports whether this member's state machine is far behind its log. It works even before the member knows
+// the commit index. Entry 1 always counts as applied, because it is never a command.
 func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
-// peerReplays reports whether a follower's state machine is far behind. Only the follower knows which log it started
-// with, and only the leader knows which entries the follower has yet to receive, so both views count. A follower that
-// reports no applied index counts as ready.
+// peerReplays reports whether a follower's state machine is far behind, according to either the follower or this
+// leader. Only the follower knows whether it is still replaying the log that it had at startup. Only the leader knows
+// of committed entries that the follower has yet to receive. A follower that reports no applied index is assumed to
+// keep up.
 func (c *Core) peerReplays(p *follower) bool {
 	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p)
 }
@@ -184,7 +183,7 @@ func (c *Core) peerReplays(p *follower) bool {
 type applyTarget struct {
 	// overdue is the index that the state machine should have applied by now, provided that the entry is committed.
 	overdue raft.Index
-	// next is the value that the field overdue takes at the time nextAt.
+	// next is the index that the state machine should have applied by the time nextAt.
 	next   raft.Index
 	nextAt time.Duration
 }
@@ -205,7 +204,7 @@ func (c *Core) writeStalled(d time.Duration) bool {
 	return len(c.writes) > 0 && c.now-c.writes[0].at >= d
 }
 
-// Automatic transfer to a better leader.
+// The rest of this file lets a leader transfer leadership automatically to a better voter.
 
 // maxTransferLag is how many entries the target of an automatic transfer may lack. Commands wait while it receives
 // them.
@@ -213,12 +212,13 @@ const maxTransferLag = 4096
 
 // autoTransfer records this member's attempts to transfer leadership to a better voter.
 type autoTransfer struct {
-	// to is the last target. It is cleared once the outcome of that attempt is known.
+	// to is the target of the last automatic leadership transfer. It is cleared once the outcome of that transfer is
+	// known.
 	to raft.PeerID
 	// ledAt is when the target began to lead, or 0.
 	ledAt  time.Duration
 	pauses backoff
-	// notUntil is the earliest time for the next attempt.
+	// notUntil is the earliest time for the next automatic leadership transfer.
 	notUntil time.Duration
 }
 

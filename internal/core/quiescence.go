@@ -36,7 +36,7 @@ const Never = never
 type hosted struct {
 	// lag is the recent queueing delay in this process or in a voter's, whichever is longer.
 	lag time.Duration
-	// stalled is set if the shards or the disk of this process make no progress.
+	// stalled is set if the event loops or the disk of this process make no progress.
 	stalled bool
 	// cutOff is set if there is no leader, and too many voters' processes are down to elect one.
 	cutOff bool
@@ -44,7 +44,8 @@ type hosted struct {
 	begun bool
 }
 
-// ReadLinks reads from package liveness which processes are live. Call it before the other inputs of a turn.
+// ReadLinks updates the core's view of which peer processes are live. Call it before the other inputs in each iteration
+// of the member's event loop.
 func (c *Core) ReadLinks(now time.Duration) {
 	links := c.o.Links
 	if links == nil {
@@ -107,7 +108,8 @@ func (c *Core) flushLinks() {
 	var stack [8]liveness.Watch
 	if c.o.Links.SetWatches(c.appendWatches(stack[:0])) {
 		c.updateLiveness(false)
-		// Set the watches again, because updateLiveness may have ended an agreement to rely on Host heartbeats.
+		// Tell the liveness table again which peers this member depends on, because updateLiveness may have changed
+		// that.
 		c.o.Links.SetWatches(c.appendWatches(stack[:0]))
 	}
 	if c.leading != nil {
@@ -138,7 +140,8 @@ func (c *Core) appendWatches(watches []liveness.Watch) []liveness.Watch {
 	return watches
 }
 
-// linksDeadline returns when a member of a Host needs a turn although its other timers are stopped.
+// linksDeadline returns when a member of a Host must next be woken, even if its group is idle and its other timers are
+// stopped.
 func (c *Core) linksDeadline() time.Duration {
 	if c.o.Links == nil {
 		return never
@@ -147,7 +150,9 @@ func (c *Core) linksDeadline() time.Duration {
 	if c.leading != nil && c.leading.sleep.asleep {
 		at = c.leading.sleep.until
 	}
-	for _, m := range c.mismatches { // wake up when a mismatch expires, because the status changes then
+	// The status lists peers of other groups that have recently sent messages. Wake up when such a record expires, to
+	// update the status.
+	for _, m := range c.mismatches {
 		if end := m.heardAt + c.times.mismatch; end > c.now {
 			at = min(at, end)
 		}
@@ -155,8 +160,8 @@ func (c *Core) linksDeadline() time.Duration {
 	return at
 }
 
-// keepRevision keeps the revision of a silent peer from expiring. Its Host is live, so it has not
-// been restarted with another release.
+// keepRevision keeps the record of a peer's protocol revision from expiring while the group is idle. The caller knows
+// from the Host heartbeats that the peer has not restarted, so it still runs the same release.
 func (c *Core) keepRevision(id raft.PeerID) {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id {
@@ -165,11 +170,12 @@ func (c *Core) keepRevision(id raft.PeerID) {
 	}
 }
 
-// How a follower relies on the heartbeats of its leader's Host.
+// The code below lets a follower rely on the heartbeats between Hosts instead of its leader's own.
 
 // leaderSupport is a follower's record of its agreement with the leader to rely on Host heartbeats.
 type leaderSupport struct {
-	// run is the run ID of the leader's Host, or 0 unless the follower relies on that Host's heartbeats.
+	// run is the random ID that the leader's Host drew at its start. It is 0 unless this follower relies on that Host's
+	// heartbeats.
 	run uint32
 	// round is the newest heartbeat round received.
 	round uint64
@@ -181,16 +187,18 @@ type leaderSupport struct {
 	agreed bool
 	// last is the log's last index when the newest heartbeat arrived.
 	last raft.Index
-	// requestAt is the time from which heartbeatRequestDeadline computes when to request a heartbeat.
+	// requestAt is the earliest time at which this follower may ask its leader for a heartbeat; see
+	// heartbeatRequestDeadline.
 	requestAt time.Duration
 
-	// brokenAt and resetAt are the times of the last break and the last reset of the leader's stream that this member
-	// has already dealt with. They are valid only if watching is set.
+	// watching is set once brokenAt and resetAt are valid. They are the times of the last StreamBroken and StreamReset
+	// events on the leader's connection that this member has handled.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
 
-// answerSupport accepts or confirms a heartbeat's offer to rely on Host heartbeats, and returns the reply.
+// answerSupport handles the leader's proposal, in h, to rely on the heartbeats between their Hosts instead of the
+// group's own. It returns the answer to include in the heartbeat reply.
 func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -201,11 +209,14 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
 		b.last, b.requestAt = c.tail.Last().Index, c.now
-		// Agree to sleep only if the leader knows that this data directory has the whole log. An old heartbeat may
-		// refer to a data directory that this member had before.
+		// Agree to stop the heartbeats only if the leader knows that this member has the whole log. Compare the
+		// incarnation (data directory ID) too, because a delayed heartbeat may date from before this member's disk was
+		// replaced.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
-			b.requestAt += c.o.ElectionTimeout // the leader stays awake, so wait longer before requesting a heartbeat
+			// This follower has not agreed to stop the heartbeats, so the leader should send more by itself. Wait
+			// longer before requesting one.
+			b.requestAt += c.o.ElectionTimeout
 		}
 	}
 	if b.run == 0 {
@@ -234,15 +245,17 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 		}
 	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		// Suspect the leader only if its Host is no longer live. A mere recheck is usually caused by another group.
+		// Suspect the leader only if its Host is down or has restarted. Otherwise the two Hosts merely disagree on
+		// which groups rely on their heartbeats, which is usually caused by another group.
 		if !link.Live(b.run) {
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
 }
 
-// flushSupport handles a break or reset of the leader's stream, after the messages that arrived before that event. It
-// also requests a heartbeat if this member needs one.
+// flushSupport checks whether the connection from the leader has broken or was reset, and tells the failure detector.
+// It runs after the messages that arrived before that event were handled. It also requests a heartbeat if this follower
+// needs one.
 func (c *Core) flushSupport() {
 	b, link := &c.support, c.o.Links.To(c.leader)
 	switch {
@@ -262,9 +275,9 @@ func (c *Core) flushSupport() {
 	}
 }
 
-// heartbeatRequestDeadline returns when a follower requests a heartbeat from a leader that may be asleep. A follower
-// that has not agreed to sleep must request missing heartbeats, because the leader may have gone to sleep based on one
-// of the follower's older replies.
+// heartbeatRequestDeadline returns when this follower should ask its leader for a heartbeat. An idle leader stops its
+// heartbeats once the followers agree, but it may have acted on an outdated reply. So a follower that does not agree
+// now must ask when the heartbeats stop.
 func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
@@ -276,8 +289,8 @@ func (c *Core) heartbeatRequestDeadline() time.Duration {
 	return never
 }
 
-// leaderGone reports whether the leader's Host has stopped being live. Commands then wait for the
-// next leader: once they are sent, their outcome would be unknown.
+// leaderGone reports whether the leader's Host seems to be down. The follower then keeps its commands for the next
+// leader, because the outcome of a command that is forwarded to a dead leader would be unknown.
 func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }
 
 // requestHeartbeats asks the voters for a heartbeat, if this member has no leader and can't campaign. Its leader may
@@ -305,18 +318,20 @@ func (c *Core) leftOut() bool {
 	return !member && !c.electable()
 }
 
-// How a leader relies on the heartbeats of its followers' Hosts.
+// The code below lets a leader rely on the heartbeats between Hosts instead of its followers' replies.
 
 // followerSupport is a leader's record of its agreement with a follower to rely on Host heartbeats.
 type followerSupport struct {
-	// run is the run ID of the follower's Host, or 0 unless the leader relies on that Host's heartbeats.
+	// run is the random ID that the follower's Host drew at its start. It is 0 unless the leader relies on that Host's
+	// heartbeats.
 	run uint32
 
-	// repliedAt is the time of the follower's last reply, which also set standalone and needsHeartbeats.
+	// repliedAt is when the follower last answered a heartbeat.
 	repliedAt time.Duration
 	// standalone is set if the follower does not run in a Host.
 	standalone bool
-	// needsHeartbeats is set if the follower's failure detector runs on this leader's heartbeats.
+	// needsHeartbeats is set if the follower would suspect this leader without regular heartbeats, because it does not
+	// rely on those between the Hosts.
 	needsHeartbeats bool
 
 	// unoffered is the last round whose heartbeat to this follower carried no offer to rely on Host heartbeats.
@@ -327,7 +342,8 @@ type followerSupport struct {
 	agreed uint64
 	// voidUpTo is the last heartbeat round whose replies don't count as agreeing to sleep.
 	voidUpTo uint64
-	// settled is set once the follower has answered a round after voidUpTo.
+	// settled is set once the follower has answered a heartbeat that was sent after the leader last discarded its
+	// agreement to sleep.
 	settled bool
 
 	// live is set if the follower's Host is up, and has not restarted since the follower's last reply.
@@ -336,7 +352,8 @@ type followerSupport struct {
 	absent bool
 	// probedAt is when the follower was last sent a heartbeat.
 	probedAt time.Duration
-	// deliveringAt is the time of the last counted progress of a large message to the follower.
+	// deliveringAt is when the transport last reported progress in sending a large message to the follower. It keeps
+	// the same report from being handled twice.
 	deliveringAt time.Duration
 }
 
@@ -346,7 +363,8 @@ func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
 
-// offerSupport returns a heartbeat's offer to rely on Host heartbeats and, if the group is idle, to sleep.
+// offerSupport returns the part of a heartbeat that asks the follower to rely on the heartbeats between their Hosts. If
+// the group is idle, it also proposes to stop the group's own heartbeats entirely.
 func (c *Core) offerSupport(p *follower) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -390,13 +408,14 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// Host heartbeats don't count as replies from a voter with a new data directory, because only real replies tell
-	// the leader the voter's incarnation.
+	// Host heartbeats stand in for the follower's replies only if no heartbeat is unanswered, and the follower has not
+	// lost its log. To restore such a follower's vote, the leader needs real replies, which identify the new data
+	// directory.
 	hostAnswers := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && hostAnswers && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
-	// The link's state counts only if it has changed since the follower's last reply.
+	// The follower's own reply overrides older information that its Host is down or has restarted.
 	changed := link.Since >= b.repliedAt
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
 	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
@@ -405,23 +424,26 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	b.live = link.Live(b.run)
 	b.absent = !b.live && (b.absent || link.Stalled || link.Down() && changed && !b.standalone)
 	if b.absent || !link.Up && link.BrokenAt > p.LastReply {
-		p.seen = nil // the follower must show again that it makes progress
+		// Discard the progress measurements of the unreachable follower, because they are stale.
+		p.seen = nil
 		b.voidAgreement(c.leading.round)
 	}
 	if !b.live {
 		return
 	}
 	c.keepRevision(p.ID)
-	c.observeLink(p) // do this while awake too, because this may be the last turn before sleep
+	c.observeLink(p) // record the Hosts' pings now, because this code may not run again before the group sleeps
 	if hostAnswers {
 		p.LastReply = c.now
 	}
-	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // take the data that heartbeat replies would have carried
+	// A sleeping leader gets no heartbeat replies, so take the follower's disk state and clock from its Host's
+	// heartbeat.
+	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt {
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	// The follower's last reply and its Host disagree on whether the disk is full. A sleeping leader would never get a
-	// newer reply, so cancel the agreement to sleep.
+	// If the follower's last reply and its Host disagree on whether the disk is full, keep sending heartbeats to get a
+	// newer reply. A leader that went to sleep now would never get one.
 	if p.DiskFull != link.DiskFull {
 		b.voidAgreement(c.leading.round)
 	}
@@ -435,8 +457,8 @@ func (c *Core) liveQuorum() bool {
 	})
 }
 
-// hostedQuorumAt adjusts the result of lastQuorumAt for a leader in a Host, where Host heartbeats count as replies.
-// replied is when a quorum last sent real replies.
+// hostedQuorumAt returns when this leader last had contact with a quorum, counting the heartbeats between Hosts as
+// contact. replied is when a quorum last sent real replies.
 func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	switch l := c.leading; {
 	case c.o.Links == nil:
@@ -480,21 +502,22 @@ func (c *Core) planHeartbeat(id raft.PeerID) {
 	}
 }
 
-// Sleep. A leader in a Host that has had nothing to do for a while offers sleep with its
-// heartbeats. Once every follower has agreed or is absent, and a quorum is live, it stops its
-// timers.
+// An idle group in a Host sleeps: it runs no timers and sends no messages. A leader that has had no work for a while
+// proposes that in its heartbeats. It goes to sleep once every follower has agreed or is down, provided that a quorum
+// is live.
 //
-// No input has to wake the leader explicitly, because paceRounds decides after every turn whether it may sleep.
-// Followers need not be told that it is awake, because their failure detectors don't depend on its heartbeats.
+// Nothing has to wake the leader explicitly, because paceRounds decides again after every batch of inputs whether it
+// may sleep. Followers need not be told that it is awake, because their failure detectors use the heartbeats between
+// Hosts.
 
 // sleep is the quiescence state of a leader in a Host.
 type sleep struct {
 	// usedAt is when the leader last had work.
 	usedAt time.Duration
-	// offered is the first heartbeat round since usedAt that asked the followers to sleep, or 0.
+	// offered is the first heartbeat round of the current idle period that asked the followers to sleep, or 0.
 	offered uint64
 	asleep  bool
-	// until is when the sleeping leader needs its next turn.
+	// until is when the sleeping leader must next be woken.
 	until time.Duration
 	// sleptAt is when the leader last slept or deferred a round.
 	sleptAt time.Duration
@@ -566,8 +589,9 @@ func (c *Core) relaxedInterval() time.Duration {
 	return min(c.times.relaxed+c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// needsHeartbeats reports whether a follower lags, is being probed, or has a suspended vote. The
-// leader repeats lost entries and probes only when a heartbeat is answered.
+// needsHeartbeats reports whether the leader must keep sending heartbeats to a follower: the follower lags, is not in
+// the Replicate state, or has yet to regain its vote after losing its log. Only a heartbeat reply makes the leader
+// resend a lost AppendEntries.
 func (c *Core) needsHeartbeats(p *follower) bool {
 	last := c.tail.Last().Index
 	return p.Match < last || p.Applied < last || p.State != replicator.Replicate ||
@@ -610,7 +634,7 @@ func (c *Core) paceRounds() {
 	}
 	if slept {
 		c.planDeferredRound()
-		// The group is still idle, so it was a follower that woke the leader. Send a heartbeat round soon.
+		// The leader has woken although it has no work, so a follower must need something. Send heartbeats soon.
 		if s.offered != 0 {
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
@@ -626,9 +650,9 @@ func (c *Core) paceRounds() {
 	l.checkAt = l.heartbeatAt
 }
 
-// verificationAt returns when this leader must wake for a scheduled state comparison. It returns never once that time
-// has passed. The leader is then asleep only if it waits for its Host's permission to compare, and the permission
-// wakes it.
+// verificationAt returns when a sleeping leader must wake for the periodic comparison of the members' states. An
+// overdue comparison needs no timer: the leader sleeps past it only while its Host postpones comparisons, and the Host
+// wakes it afterwards.
 func (c *Core) verificationAt() time.Duration {
 	if at := c.scheduledComparison(); at > c.now && c.configuration().Life != 0 {
 		return at
@@ -636,9 +660,9 @@ func (c *Core) verificationAt() time.Duration {
 	return never
 }
 
-// clockReviewAt returns when a sleeping leader must check a clock that seems wrong against the Host heartbeats. A slow
-// heartbeat reply makes a follower's clock look wrong, and a sleeping leader gets no later reply that would correct
-// the reading.
+// clockReviewAt returns when a sleeping leader must wake to recheck a clock that seems wrong. A slow heartbeat reply
+// can make a follower's clock look wrong, and a sleeping leader gets no further replies. So it takes a new reading from
+// the next heartbeat of the follower's Host.
 func (c *Core) clockReviewAt() time.Duration {
 	byReply := func(p *follower) bool {
 		return p.support.live && c.o.Links.To(p.ID).HeardAt <= p.support.repliedAt
@@ -649,9 +673,9 @@ func (c *Core) clockReviewAt() time.Duration {
 	return never
 }
 
-// probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. Most
-// followers make contact when they return, or their Host announces them. The probes are for a follower that has lost
-// its data and no longer runs in a Host, because neither happens then.
+// probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. Normally
+// a returning follower contacts the leader, or its Host announces it. But a follower that returns without its data, and
+// outside a Host, can be found only by these heartbeats.
 func (c *Core) probeAbsent() time.Duration {
 	next := never
 	for _, p := range c.leading.peers {
@@ -662,7 +686,8 @@ func (c *Core) probeAbsent() time.Duration {
 			}
 			next = min(next, c.probeAt(p))
 			if at := p.LastReply + SilentAfter*c.o.ElectionTimeout + 1; at > c.now {
-				next = min(next, at) // wake up then, because the status changes
+				// Also wake up when the follower begins to count as silent, to update the status.
+				next = min(next, at)
 			}
 		}
 	}
@@ -684,15 +709,16 @@ func (c *Core) probeAt(p *follower) time.Duration {
 	}
 }
 
-// Deferring heartbeat rounds. The cost of a group in a Host should depend on its writes, not on time. Once every
-// entry is acknowledged, a round repairs nothing: it only asks how far the followers have applied, and offers sleep.
-// So the leader defers that round until several writes share its cost.
+// The cost of a group in a Host should depend on its writes, not on time. Once every entry is acknowledged, a heartbeat
+// round has no lost messages to detect. It only collects the followers' applied indexes, and asks whether an idle group
+// may sleep. So the leader defers the round until several writes share its cost.
 //
-// Followers need not be told. They rely on the Host heartbeats, and the longest deferral ends before a follower of
-// any release would request a heartbeat.
+// Followers need not be told. They detect failures through the heartbeats between Hosts, and the longest deferral ends
+// before a follower of any release would request a heartbeat.
 
-// writesPerRound is how many writes a leader aims to cover with one deferred heartbeat round. The deferral is never
-// shorter than times.relaxed, so that minimum applies above about eight writes per election timeout.
+// writesPerRound is how many writes should share the cost of one heartbeat round when a leader defers its heartbeats.
+// Above about eight writes per election timeout more writes share a round, because deferred rounds have a minimum
+// interval (times.relaxed).
 const writesPerRound = 4
 
 // deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
@@ -701,9 +727,9 @@ type deferral struct {
 	pause time.Duration
 	// pauses tracks the longest recent pause between two commits. It ignores pauses of times.maxDeferral or more.
 	pauses peak
-	// until is when the next round is due if nothing needs one earlier.
+	// until is the latest time to which the next heartbeat round may be deferred.
 	until time.Duration
-	// active is set if the leader was deferring its round at the end of the last turn.
+	// active is set while the leader defers its next heartbeat round.
 	active bool
 
 	// told is the commit index at the last regular heartbeat round. owed is the commit index at the round before that.
@@ -723,14 +749,16 @@ func (c *Core) notePause(pause time.Duration) {
 	}
 }
 
-// deferredInterval returns the time between deferred rounds. The time is shortest in two cases: for a very busy group,
-// and after an isolated write. In the second case, waiting for another write would gain nothing.
+// deferredInterval returns how long the leader may defer a heartbeat round: about the time that writesPerRound writes
+// take at the recent rate, within fixed limits. After an isolated write it returns the minimum, because no further
+// write is expected.
 func (c *Core) deferredInterval() time.Duration {
 	return max(min(writesPerRound*c.leading.deferral.pauses.at(c.now), c.times.maxDeferral), c.times.relaxed)
 }
 
-// planDeferredRound is called with each regular round, and when this leader wakes. It aligns the deferred rounds of
-// all groups, so that their heartbeats share packets and threads wake less often.
+// planDeferredRound sets the latest time for the next heartbeat round. It rounds that time down to a multiple of the
+// heartbeat interval, so that the heartbeats of many groups share packets and threads wake less often. It is called
+// with each regular round, and when this leader wakes.
 func (c *Core) planDeferredRound() {
 	end := c.now + c.deferredInterval() + min(c.hosted.lag, c.o.ElectionTimeout)
 	c.leading.deferral.until = end.Truncate(c.o.HeartbeatInterval)
@@ -750,7 +778,8 @@ func (c *Core) mayDeferRound() bool {
 	needsRound := func(p *follower) bool {
 		b := &p.support
 		if b.absent {
-			return !c.o.Links.To(p.ID).Down() // the follower may be back
+			// A follower that was unreachable may be back, so it needs a heartbeat unless its Host is known to be down.
+			return !c.o.Links.To(p.ID).Down()
 		}
 		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.deferral.owed ||
 			p.State != replicator.Replicate || p.DiskFull || c.voteStatus(p.ID).suspended()
@@ -760,25 +789,26 @@ func (c *Core) mayDeferRound() bool {
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
-// skippedRoundsSince reports whether this leader has slept or deferred a round since a follower's last reply. If so,
-// the applied index in that reply is out of date, but the follower was keeping up when the leader skipped the round.
+// skippedRoundsSince reports whether this leader has left out heartbeats since a follower's last reply. If so, the old
+// applied index in that reply is no sign of lag, because the leader leaves out heartbeats only while its followers keep
+// up.
 func (c *Core) skippedRoundsSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
 
-// Overload. When thousands of groups start or wake at once, messages wait in queues for longer than
-// any timeout of the protocol. Whatever is repeated then makes the queues longer still. So in a
-// Host, waits grow with the lag that the Host heartbeats report.
+// When thousands of groups start or wake at once, messages wait in queues for longer than any timeout of the protocol,
+// and retries would make the queues longer still. So in a Host, timeouts grow with the queueing delay that the Hosts
+// report in their heartbeats.
 
-// lagMargin is the number of queues in which a request and its reply may wait: the shard's queue and the disk's queue,
-// in each of the two processes.
+// lagMargin is the number of queues in which a request and its reply may wait: one for the event loop and one for the
+// disk, in each of the two processes.
 const lagMargin = 4
 
 // slack returns how much longer than usual a reply may take under the current load.
 func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
 
-// timerSlack is like [Core.slack], but for setting a timer. It has an upper limit, because the overload may end long
-// before the timer fires.
+// timerSlack returns how much to extend a timer under the current load. Unlike [Core.slack], it has an upper limit,
+// because the overload may end long before the timer fires.
 func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }

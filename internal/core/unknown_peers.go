@@ -61,7 +61,8 @@ func (c *Core) authorize(m *raft.Message) bool {
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {
-		c.becomeFollower(reach, "", errHigherTerm) // the next message raises the term further
+		// Raise the term only as far as one message may. Further messages from the sender close the rest of the gap.
+		c.becomeFollower(reach, "", errHigherTerm)
 		return c.dropMessage(m.From, "its term is too far above the current one")
 	}
 	return true
@@ -77,17 +78,17 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 }
 
 const (
-	// These limits keep a message from using up the range of terms, which ends at 1<<62 in package transport. One
-	// message may raise the term by at most maxTermStep. A voter's message may also raise it to any term up to
-	// enoughTerms+maxTermStep. [Core.ResetPeers] skips fewer than maxTermStep terms. A member that is further behind
-	// catches up over several messages, whereas a fixed limit would lock it out permanently.
+	// These limits keep a faulty message from using up the range of terms, which ends at 1<<62 in package transport. A
+	// voter's message may raise the term freely up to enoughTerms+maxTermStep. Above that, and for non-voters, one
+	// message raises it by at most maxTermStep, which is more than [Core.ResetPeers] skips. A member that is further
+	// behind catches up over several messages, so it is never locked out.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
-// knownVoter reports whether a peer is a voter in the newest known configuration. Until that configuration is known
-// to be committed, the previous one counts too, because it may take effect again. After a restart, the last
-// configuration known to be committed may be much older and name removed voters, so it does not count.
+// knownVoter reports whether a peer is a voter in the newest known configuration. Voters of the last committed
+// configuration count too, because an uncommitted change may be rolled back. They don't count if several changes lie in
+// between. That happens after a restart, when the commit index is out of date, and those voters may be long removed.
 func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
 	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
@@ -95,7 +96,8 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	}
 	before, committed := conf, c.tail.ConfigurationAt(c.box.Commit())
 	for before.Index > committed.Index && before.SameMembers(conf) {
-		before = c.tail.ConfigurationAt(before.Index - 1) // skip the copies that new leaders appended
+		// Step back past configurations with the same members. Every new leader appends one.
+		before = c.tail.ConfigurationAt(before.Index - 1)
 	}
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
@@ -119,7 +121,7 @@ type Refused struct {
 	Why  string
 }
 
-// maxRefused bounds the refusals that are remembered.
+// maxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
 const maxRefused = 16
 
 // dropMessage counts a message that is ignored, and remembers its sender and the reason for the
@@ -147,8 +149,9 @@ func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 // After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
 // With Options.StrictMembership the last case needs an operator, unless this member has nothing to lose.
 
-// peerCheck tracks this member's inquiry about unknown peers. It is reset when a leader is heard, or when the unknown
-// peers' claims are disproved.
+// peerCheck is the state of asking the known voters about a leader or candidate that is not in this member's
+// configuration. It is reset when a leader is heard, or when the answers show that the group does not need the unknown
+// peer.
 type peerCheck struct {
 	asked bool
 	// waited is how long this member has waited for the known voters to answer. It counts only the time in which
@@ -192,8 +195,9 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
 }
 
-// neverVoted reports whether none of this member's configurations records its incarnation. Such a member may still be
-// replaying the log, so its configuration may be long out of date.
+// neverVoted reports whether this member's vote has never counted, because none of its configurations records its
+// current data directory. Such a member may still be receiving old entries, so its configuration may be long out of
+// date.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
 		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
@@ -222,7 +226,8 @@ func (c *Core) checkUnknownPeer(m *raft.Message) {
 	}
 	vote, _ := m.Body.(*message.RequestVote)
 	pause := c.o.HeartbeatInterval
-	// Ask rarely if this member was removed too, so that two former members don't keep the voters busy.
+	// If this member was itself removed, ask the voters about the unknown candidate only rarely. Otherwise two removed
+	// members would keep the voters busy with questions about each other.
 	if vote != nil && (c.removed() || c.leftOut()) {
 		pause = c.times.removedPause
 	}
@@ -244,8 +249,8 @@ func (c *Core) askMembers() {
 	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
-	// Limit the time that one gap adds. A longer gap means that this process was paused, or that no unknown peer sent
-	// anything meanwhile.
+	// Count the time since the last request as time spent waiting for the voters, but at most two election timeouts. A
+	// longer interval means that this process was paused, or that no unknown peer sent anything meanwhile.
 	case d.asked:
 		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
 	default:
@@ -297,8 +302,9 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
-// countAnswer counts a voter's answer, and ends the check once the answers disprove the claims of
-// unknown peers. Led says that the voter follows a leader.
+// countAnswer records that a voter has answered this member's question about an unknown leader or candidate. The
+// inquiry ends, and the unknown peer stays refused, if the voter has a leader (led is true), or if a quorum knows no
+// newer configuration.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	d := &c.peerCheck
 	newest, _ := c.newestKnown()

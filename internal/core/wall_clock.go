@@ -19,8 +19,9 @@ import (
 // It changes no decision of the paper, which has no wall clocks. A jump of the clock ends the
 // lease.
 
-// SetWallClock reports the wall clock time at the monotonic time now. Call it before the other inputs of a turn. If
-// the wall clock has jumped, the lease and the staleness bound are discarded.
+// SetWallClock tells the core the wall clock time at the monotonic time now. Call it before the other inputs in each
+// iteration of the member's event loop. If the wall clock has jumped, the machine may have been suspended, so the lease
+// and the staleness bound for reads are discarded.
 func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 	c.advance(now)
 	if !c.wall.Set(now, wall) {
@@ -88,8 +89,9 @@ func (c *Core) learnWallClock(m *raft.Message) {
 	}
 }
 
-// keepReading replaces a peer's clock reading. Expired readings are dropped only when a voter sends a new one, so
-// that a leader that was paused is not left with only its own clock.
+// keepReading stores the wall clock time that a peer has reported. Expired readings are dropped only here, when a voter
+// supplies a new one. If they expired on a timer, a leader that was paused would have no other clock to check its own
+// against.
 func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	if c.alone() || c.configuration().IsVoter(from) {
 		c.clocks.Forget(c.now - c.times.clockMemory)
