@@ -1,13 +1,13 @@
-// Package addresses is what a member knows of where its peers are, beyond what the log says.
+// Package addresses tracks peer addresses that are missing from the configuration, or differ from it.
 //
-// Addresses are in the log, and the log can't be changed without a quorum. So wrong addresses must
-// never cost the quorum. An address is believed when the member with that id has answered there:
+// Addresses are stored in the log, and correcting them there needs a quorum. So a wrong address must never cost the
+// quorum, and an address is trusted only once the member has answered there:
 //
 //   - A leader changes the addresses of voters only if a majority answers at the new ones.
-//   - A member that does not reach a peer also tries the address that it was given at its start,
-//     and any hint. These may be older than the log or newer, so only an answer decides.
+//   - A member that can't reach a peer also tries the address from its startup options, and the one from
+//     [Book.SetHints]. These may be older or newer than the log, so it uses the one at which the peer answers.
 //
-// The transport still decides who may speak for an id.
+// Authenticating the peer remains the transport's job.
 package addresses
 
 import (
@@ -26,9 +26,10 @@ type Book struct {
 
 // learned is an address that a peer gave for itself.
 type learned struct {
-	peer    raft.PeerID
-	addr    string
-	current raft.Index // see [Book.Learn]
+	peer raft.PeerID
+	addr string
+	// current is the index of the newest configuration whose address for the peer is overridden by addr, or 0.
+	current raft.Index
 }
 
 // relocation says that a member answers at one address instead of another.
@@ -40,9 +41,9 @@ type relocation struct {
 // MaxLearned bounds the addresses that are remembered. The oldest one goes first.
 const MaxLearned = 16
 
-// Learn stores the address that a peer gave for itself. If the peer's log was at least as new as this member's,
-// current is the index of the local configuration, and the address takes precedence over that configuration but not
-// over later ones. Otherwise current is 0.
+// Learn stores the address that a peer gave for itself. The address overrides the configurations up to the index in the
+// parameter current. Pass the index of this member's configuration if the peer's log is at least as new as this
+// member's, and 0 otherwise.
 func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	if addr == "" {
 		return
@@ -55,7 +56,7 @@ func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 }
 
 // Learned returns the address that a peer gave for itself, or "". It also reports whether that address is newer than
-// the configuration at index than.
+// the configuration with the given index.
 func (b *Book) Learned(peer raft.PeerID, than raft.Index) (addr string, newer bool) {
 	for _, l := range b.learned {
 		if l.peer == peer {
@@ -71,8 +72,8 @@ func (b *Book) Len() int { return len(b.learned) }
 // SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
-// Relocate records that a member has answered at address at. That address replaces known, which was in use, and
-// listed, which the configuration has.
+// Relocate records that a member has answered at the address "at". That address replaces two others: "known", which was
+// used so far, and "listed", which is in the configuration.
 func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool { return r.id == id })
 	if known != at {
@@ -104,8 +105,8 @@ func (b *Book) RelocatedIn(conf *raft.Configuration) (list []raft.Peer) {
 	return list
 }
 
-// Choices returns the addresses at which a member may answer: its hint, followed by others. Of duplicates, only the
-// last is kept.
+// Choices returns the addresses to try for a member: its address from [Book.SetHints], if any, and then the given
+// addresses. An address that occurs twice keeps only its last position.
 func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
 	add := func(addr string) {
 		if addr != "" {
@@ -142,5 +143,5 @@ func Routes(there, back []string) (list []Route) {
 	return list
 }
 
-// Footprint lists the memory that [Book.Learned] uses.
+// Footprint adds the memory that [Book.Learned] reads to l, for prefetching into the CPU cache.
 func (b *Book) Footprint(l *prefetch.List) { prefetch.AddSlice(l, b.learned) }
