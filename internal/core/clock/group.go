@@ -8,17 +8,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Group is what a member knows of the time, apart from its own wall clock.
+// Group holds the peers' wall clock readings and the latest timestamp in the log, from which a leader chooses the
+// timestamps of new entries.
 //
-// State machines see the latest time in the log, so one entry from the future expires everything at
-// once, and can't be taken back. A leader therefore does not simply trust its clock:
+// State machines use the latest timestamp in the log as the current time. One timestamp far in the future would
+// irreversibly expire all their timeouts. A leader therefore does not simply trust its clock:
 //
 //   - Voters report their wall clocks with their votes, and in replies to heartbeats. The leader
 //     uses its own clock only if that is close to the median, and otherwise the median.
-//   - If the log is ahead all the same, the time of entries continues from there by the monotonic
-//     clock, a little slower than real time, until the wall clocks have caught up.
+//   - If the log's timestamps are already in the future, new timestamps continue from there, a little slower than real
+//     time, until the wall clocks have caught up.
 //
-// Both only change what a leader writes, so members of every release apply the same times.
+// Both rules affect only the leader's choice, so members of every release apply the same timestamps.
 type Group struct {
 	// peers holds each peer's clock reading, dated by its arrival, so that a slow message never makes a clock seem
 	// ahead.
@@ -38,7 +39,7 @@ type reading struct {
 	at    time.Duration
 }
 
-// shows returns what that clock shows at a later time.
+// shows extrapolates the clock reading r to the monotonic time now.
 func (r reading) shows(now time.Duration) time.Time { return r.shown.Add(now - r.at) }
 
 // Applied records the latest time that the state machine has seen.
@@ -111,7 +112,8 @@ func (g *Group) Agreement(
 // OwnSkew returns how far this member's clock is ahead of the agreed time, or 0 if it is within the tolerance.
 func (a *Agreement) OwnSkew() time.Duration { return a.skew(a.own) }
 
-// Skew is OwnSkew for a peer. It is also 0 if the peer's clock is not known.
+// Skew returns how far a peer's clock is ahead of the time on which the voters agree. It returns 0 if the difference is
+// within the tolerance, or if the peer's clock is unknown.
 func (a *Agreement) Skew(peer raft.PeerID) time.Duration {
 	if r, known := a.group.peers[peer]; known {
 		return a.skew(r.shows(a.now))
@@ -135,8 +137,8 @@ func (a *Agreement) LogAhead() time.Duration {
 	return 0
 }
 
-// EntryTime returns the timestamp for the entries that a leader appends now. Its encoding is never 0, so that every
-// frame's header has the size [raft.FrameHead].
+// EntryTime returns the timestamp for the entries that a leader appends now. The result never encodes as 0, which means
+// "no timestamp", so the header of every new entry has the same size, [raft.FrameHead].
 func (a *Agreement) EntryTime() time.Time {
 	at := a.own
 	if a.OwnSkew() != 0 {

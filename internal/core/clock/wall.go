@@ -4,16 +4,17 @@ package clock
 
 import "time"
 
-// Wall follows a member's wall clock.
+// Wall detects jumps of a member's wall clock relative to its monotonic clock.
 //
-// The monotonic clock may stand still while a machine is suspended, and the wall clock may be set
-// at any time. When the two disagree, times that were measured before prove nothing any longer.
+// A jump means that the wall clock was set, or that the monotonic clock stood still while the machine was suspended. So
+// after a jump, times that were measured earlier, such as the end of a lease, can't be trusted.
 type Wall struct {
-	// offset is how far the wall clock is ahead of the monotonic clock, in nanoseconds. Since the time steadySince,
-	// offset has stayed close to the value in the field steady.
+	// offset is how far the wall clock is ahead of the monotonic clock, in nanoseconds. steady is the expected value of
+	// offset. A large difference between the two counts as a clock jump.
 	offset, steady int64
 	steadySince    time.Duration
-	// driftedAt is when followDrift last adjusted steady.
+	// driftedAt is when the expected offset between the wall clock and the monotonic clock was last corrected for
+	// drift.
 	driftedAt time.Duration
 
 	// shortestTimeout is the shortest election timeout since the start.
@@ -22,7 +23,7 @@ type Wall struct {
 	drift float64
 }
 
-// NewWall returns a clock that was never set.
+// NewWall returns a Wall that has no clock reading until [Wall.Set] is called.
 func NewWall(electionTimeout time.Duration, drift float64) Wall {
 	return Wall{shortestTimeout: electionTimeout, drift: drift}
 }
@@ -46,8 +47,9 @@ func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 	return true
 }
 
-// driftSteps limits the tolerated drift between the two clocks to one Tolerance per driftSteps election timeouts. By
-// default that is 1,500 ppm, three times what NTP corrects. One lease sees at most one adjustment.
+// driftSteps limits how fast the wall clock may drift from the monotonic clock without eventually counting as a jump.
+// Drift is corrected by Tolerance/driftSteps at most once per election timeout, and so at most once per lease. By
+// default that allows 1,500 ppm, three times NTP's maximum correction.
 const driftSteps = 16
 
 // followDrift keeps a small difference between the rates of the two clocks from adding up to what
@@ -60,8 +62,9 @@ func (w *Wall) followDrift(now time.Duration) {
 	}
 }
 
-// Tolerance is by how much the two clocks may drift apart before a lease counts as lost. It never
-// rises, because a lease may depend on promises of an earlier, shorter timeout.
+// Tolerance returns how far the wall clock may deviate from the monotonic clock before a leader's lease counts as lost.
+// It does not rise when the election timeout is raised, because the current lease may have been granted under the
+// shorter timeout.
 func (w *Wall) Tolerance() time.Duration {
 	return time.Duration(float64(w.shortestTimeout) * w.drift / 4)
 }
