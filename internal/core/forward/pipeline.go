@@ -17,8 +17,8 @@ const (
 	// MinPause is the shortest pause between two pipelined requests. It is longer than a round trip in a data center,
 	// because on such a network larger batches gain more than a second request in flight.
 	MinPause = 2 * time.Millisecond
-	// pausesPerTrip is how many requests may be sent per round trip, so a caller waits for at most a sixteenth of a
-	// round trip.
+	// pausesPerTrip is how many pipelined requests may be sent per round trip. So a request is delayed by at most a
+	// sixteenth of a round trip, or by MinPause if that is longer.
 	pausesPerTrip = 16
 	// MaxInFlight limits how many batches a follower has in flight, and how many read index requests. It is part of
 	// the protocol, because a leader remembers the replies to that many batches.

@@ -26,16 +26,18 @@ type senderID struct {
 	sender uint64
 }
 
-// maxPastSenders limits pastSenders to a few megabytes. A leader that reaches the limit steps down.
+// maxPastSenders limits how many former follower processes a leader remembers in order to detect duplicate batches.
+// That bounds the memory to a few megabytes. A leader that reaches the limit steps down.
 const maxPastSenders = 1 << 16
 
-// Why a batch is not received.
+// [Receiver.Receive] returns these errors when it rejects a batch of forwarded commands.
 var (
 	ErrWindow         = errors.New("it has more batches of commands in flight than it may")
 	ErrTooManySenders = errors.New("too many processes have forwarded commands in this term")
 )
 
-// add records the last batch number of each of the given senders of a member.
+// add records the last batch number in each of the given lists of replies, so that duplicate batches are still detected
+// after the replies are discarded.
 func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 	if *p == nil {
 		*p = pastSenders{}
@@ -148,7 +150,7 @@ func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 // Sizes counts what a Receiver remembers.
 type Sizes struct{ Members, Starts, Replies, Waiting int }
 
-// Sizes returns the counts, summed over all members.
+// Sizes returns how many records of each kind the Receiver stores, summed over all members.
 func (r *Receiver) Sizes() Sizes {
 	s := Sizes{Members: len(r.members)}
 	for _, m := range r.members {
@@ -167,11 +169,11 @@ func (r *Receiver) Shrink() {
 	}
 }
 
-// member is what a leader knows of the batches that one member has forwarded in this term.
+// member is a leader's record of the command batches that one follower has forwarded in this term.
 type member struct {
 	id raft.PeerID
-	// starts holds the replies for each start of the member, the most recently active last. A restarted member
-	// forwards under a new Sender, while batches from before the restart may still arrive in any order.
+	// starts holds one list of replies for each time that the follower was started, the most recently used list last.
+	// The older lists are needed because batches from before a restart may still arrive, in any order.
 	starts []batchReplies
 	// waiting holds one Sender's batches, ordered by Seq, that wait for capacity or for an earlier batch.
 	waiting []*message.Propose
@@ -181,12 +183,13 @@ type member struct {
 // still ask for, and is never empty.
 type batchReplies []keptReply
 
-// MaxStarts limits the replies that a leader keeps for one member to those of the member's last MaxStarts starts.
+// MaxStarts limits how many lists of replies a leader keeps for one follower. Each restart of the follower begins a new
+// list.
 const MaxStarts = 64
 
-// maxUnanswered limits how many commands the stored replies to one Sender may cover. Beyond the limit, the earlier
-// replies are dropped. It is twice the number of commands that a member accepts at a time, so only a sender that
-// breaks the protocol reaches it.
+// maxUnanswered limits the total number of commands in the replies that a leader keeps for one Sender. Beyond the
+// limit, the older replies are dropped. A correct follower never reaches it, because it has at most half as many
+// commands pending.
 const maxUnanswered = 1 << 16
 
 // start returns a sender's position in starts, and the number of its last appended batch. It returns -1 and 0 for an

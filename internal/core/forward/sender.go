@@ -52,7 +52,7 @@ type Link struct {
 	Now time.Duration
 	// OverdueAt is when the reply to a message that is sent now becomes overdue.
 	OverdueAt time.Duration
-	// Process is a random number that identifies this start of the follower.
+	// Process is a random ID that changes whenever the follower restarts.
 	Process uint64
 	Limits  *replicator.Limits
 	// Pipelines is set if the leader can keep several batches in order.
@@ -152,8 +152,9 @@ func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Pr
 	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands}
 }
 
-// Repeat returns the queries to send when the leader's replies are overdue. The link may only be slow, so it asks
-// about every batch only after a loss. Queries about the oldest and the newest batch reveal a loss.
+// Repeat returns queries that ask the leader whether it has received the batches whose replies are overdue. Normally it
+// asks only about the oldest and the newest batch, because the link may just be slow. Once a message is known to be
+// lost, it asks about every unanswered batch.
 func (s *Sender) Repeat(l *Link) (questions []*message.Propose) {
 	if len(s.sent) == 0 || l.Now < s.repeatAt {
 		return nil
