@@ -8,17 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file checks whether two Hosts agree on which groups rely on their heartbeats, which is called liveness
-// support. Each side hashes the group and term of every support, and sends the XOR of the hashes as a digest. If the
-// digests differ, the Hosts also send one digest for each of 256 buckets of groups, to narrow down the group.
+// This file checks that two Hosts agree on which groups rely on the Host-to-Host heartbeats instead of their own. Each
+// Host hashes the name and term of every such group, and sends the XOR of the hashes as a digest. If the digests
+// differ, the Hosts split the groups into 256 buckets and send one digest per bucket, to find the groups on which they
+// disagree.
 
-// The two Hosts record a group's agreement to rely on their heartbeats (its support) at different times, so digests
-// often differ for a moment. If a bucket differs by exactly one group's hash for singleAfter, that group rechecks its
-// support. If a bucket differs in any way for bucketAfter, all its groups recheck. A recheck costs a healthy group one
-// round of heartbeats.
+// These constants say how long two Hosts may disagree on which groups rely on their heartbeats. Brief disagreements are
+// normal, because the Hosts record a change at different times. After the delay, the affected groups must confirm their
+// state, which costs a healthy group one round of heartbeats.
 const (
-	singleAfter = 2 // in heartbeat intervals
-	// bucketAfter is in election timeouts. It is long enough for the recheck of a single group to finish first.
+	// singleAfter is how many heartbeat intervals two Hosts' digests may differ by exactly one group's hash, before
+	// that group is rechecked.
+	singleAfter = 2
+	// bucketAfter is how many election timeouts two Hosts' digests of a bucket of groups may differ, before all groups
+	// in the bucket are rechecked. It is long enough for the cheaper recheck of a single group to finish first.
 	bucketAfter = 3
 )
 
@@ -26,15 +29,20 @@ const (
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
-	differs *[message.DigestBuckets]difference // nil while the peer's digest is equal
+	// differs records, for each bucket of groups, how this Host's digest differs from the peer's. It is nil while the
+	// digests match.
+	differs *[message.DigestBuckets]difference
 }
 
-// difference records how a bucket's digest differs from the peer's. It is zero if they are equal.
+// difference records how two Hosts' digests of one bucket of groups differ. Its field "by" is the XOR of the two
+// digests.
 type difference struct {
 	by uint32
-	// since is when the bucket began to differ, or when all its groups were last rechecked.
+	// since is when the two Hosts' digests of this bucket of groups began to differ, or when all those groups were last
+	// rechecked.
 	since time.Duration
-	// bySince is when the field by last changed, or when a recheck was last due.
+	// bySince is when the XOR of the two Hosts' digests last changed. It is also reset whenever a recheck of the groups
+	// is due.
 	bySince time.Duration
 }
 
@@ -44,8 +52,8 @@ func (d *digest) toggle(l *Links, term raft.Term) {
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare checks a peer's digest. If it keeps differing, compare asks the affected groups to confirm that they still
-// rely on Host heartbeats.
+// compare checks whether a peer agrees with this Host on which groups rely on Host heartbeats, using the digest in the
+// peer's heartbeat. If they keep disagreeing, it asks the affected groups to confirm their state.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -53,13 +61,16 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 		return
 	}
 	if b.Buckets == nil {
-		return // the peer will send its bucket digests once it notices that the digests differ
+		// Wait for the more detailed digests, one per bucket of groups, which the peer sends once it notices the
+		// mismatch.
+		return
 	}
 	if d.differs == nil {
 		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
-	// Allow for this process's own lag too, unless it is stalled: waiting longer would not help then.
+	// Extend the wait by this process's own queueing delay. Don't if the process is stalled, because waiting would not
+	// help.
 	if !t.Self().Stalled {
 		queues += 2 * t.lag
 	}
@@ -84,8 +95,8 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck wakes each of the given groups that relies on p's Host heartbeats, so that the group confirms that
-// with its member on p.
+// requestRecheck wakes those of the given groups that rely on Host heartbeats from p. Each then exchanges a heartbeat
+// of its own with its member on p, to confirm that the member is still there.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {

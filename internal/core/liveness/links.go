@@ -16,12 +16,12 @@ type Links struct {
 	hash    uint64
 	recheck atomic.Bool
 
-	// These change under the table's lock.
+	// The fields below are written only while table.mu is held.
 	watches        []Watch
 	queued, closed bool
 }
 
-// Watch says that a member wants a turn when the link to a peer changes.
+// Watch is a member's request to be woken when the state of the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
 	// Term is the term in which the two members agreed to rely on Host heartbeats, or 0 if they did not. A nonzero
@@ -39,7 +39,8 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close removes the member from the table, which its peers notice through the digest. It is idempotent.
+// Close removes the member from the table. Peer Hosts notice, because Host heartbeats carry a digest of the groups that
+// rely on them. Close is idempotent.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -49,8 +50,9 @@ func (l *Links) Close() {
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
 
-// Announce tells all peers that a member has started without knowing its group's members. A sleeping leader that
-// believes its follower in this process to be down then probes that follower.
+// Announce tells all peer Hosts that a member has started here without a configuration, and so can't contact its
+// leader. Idle leaders on those Hosts then send a heartbeat to each follower in this process that they believed to be
+// down.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
 // Greet starts sending Host heartbeats to a peer that has sent none, so that the link comes up if the peer is running.
@@ -75,8 +77,8 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether, since the last call, a peer's Host has seemed not to know that this member relies on
-// its heartbeats.
+// TakeRecheck reports whether this member must confirm with its peers that they still rely on Host heartbeats, and
+// clears that request. The request is made when two Hosts' records disagree.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
 // SetWatches replaces the member's watches, one for each peer, and reports whether they have
@@ -102,8 +104,8 @@ func (l *Links) SetWatches(watches []Watch) bool {
 		if watch.Term != 0 {
 			p.isHost = true
 			p.digest.toggle(l, watch.Term)
-			// Keep the address of a working link, so that a wrong address in one group does not cut off the other
-			// groups. Only an address that the peer gave for itself is always replaced.
+			// Use this group's address for the peer only if the link is down, or if the current address came from the
+			// peer's own heartbeat. Otherwise a wrong address in one group could break a working link for all groups.
 			if watch.Addr != "" && (!p.link.Up || p.selfNamed) {
 				p.addr, p.selfNamed = watch.Addr, false
 			}
@@ -112,7 +114,7 @@ func (l *Links) SetWatches(watches []Watch) bool {
 	return true
 }
 
-// watch returns the member's watch of a peer, or nil.
+// watch returns the member's subscription to changes of the link to a peer, or nil.
 func (l *Links) watch(id raft.PeerID) *Watch {
 	for i := range l.watches {
 		if l.watches[i].Peer == id {
@@ -122,7 +124,7 @@ func (l *Links) watch(id raft.PeerID) *Watch {
 	return nil
 }
 
-// Footprint lists the memory that each turn of the member uses.
+// Footprint adds the memory of l to list, for prefetching into the CPU cache.
 func (l *Links) Footprint(list *prefetch.List) {
 	prefetch.Add(list, l)
 	prefetch.AddSlice(list, l.watches)

@@ -12,14 +12,15 @@ import (
 // This file keeps what is known of one peer process, and decides whether the link to it is up.
 
 const (
-	// silentHeartbeats and latenessMargin have the same meaning as in the failure detector of package core.
+	// A peer counts as silent only after at least silentHeartbeats heartbeat intervals, plus latenessMargin times the
+	// worst recent delay of its heartbeats. The failure detector of package core uses the same rule.
 	silentHeartbeats = 3
 	latenessMargin   = 4
 	// Each heartbeat reduces the recorded lateness by 1/latenessDecay. By default that halves it in about a minute.
 	latenessDecay = 1024
-	// pingStep is a number of election timeouts. When a peer's pings stop, the groups are woken after pingStep, and
-	// again after twice that time. The first wake-up comes before the health check would report the stream as broken,
-	// and the second comes after.
+	// pingStep says when to wake the idle groups after a peer's pings have stopped: after pingStep election timeouts,
+	// and again after twice that time. So the groups update their status once before the health check would report the
+	// connection as broken, and once after.
 	pingStep = 4
 	// clockStep is how far a peer's wall clock must shift before the groups are woken.
 	clockStep = time.Second
@@ -32,7 +33,7 @@ type Link struct {
 	Run uint32
 	// Up is set if both processes receive each other's heartbeats, and the peer is not stalled.
 	Up bool
-	// Since is when Run or Up last changed.
+	// Since is when the link last went up or down, or a restart of the peer was noticed.
 	Since time.Duration
 	// JoinedAt is when the peer last announced new members; see [Links.Announce].
 	JoinedAt time.Duration
@@ -44,11 +45,12 @@ type Link struct {
 	Stalled  bool // cleared when the peer goes silent
 	DiskFull bool
 
-	// PingedAt is when the peer last confirmed a ping from this process, and PingAt is when its last ping arrived.
-	// Both are reset at Since.
+	// PingedAt is when the peer last confirmed a ping from this process. PingAt is when the peer's own last ping
+	// arrived. Both are reset when the link goes up or down, or the peer restarts.
 	PingedAt, PingAt time.Duration
 
-	// These are the times of the last events on the peer's streams, whether or not it is a Host.
+	// These are the times of the last calls of [Table.StreamBroken], [Table.StreamReset] and [Table.Delivering] for the
+	// peer. They are set even if the peer is not a Host.
 	BrokenAt, ResetAt, DeliveringAt time.Duration
 }
 
@@ -73,7 +75,8 @@ type peer struct {
 
 	// told is the link state for which the groups were last woken.
 	told news
-	// toldClock is the peer's wall clock at monotonic time 0, as of when the groups were last woken.
+	// toldClock is the peer's wall clock minus the local monotonic time, saved when the groups were last woken. It
+	// serves to detect a jump of the peer's clock.
 	toldClock time.Time
 
 	last      message.HostHeartbeat
@@ -108,14 +111,17 @@ type news struct {
 
 type pingNews struct {
 	worked bool
-	steps  time.Duration // the time without a ping, in multiples of pingStep election timeouts; at most 2
+	// steps is not a duration but a count from 0 to 2: how many periods of pingStep election timeouts have passed
+	// without a ping.
+	steps time.Duration
 }
 
 func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
 	return pingNews{at != 0, min((t.now-max(at, k.Since))/(pingStep*t.o.ElectionTimeout), 2)}
 }
 
-// Receive handles a message for [Group]. It is called on arrival, not when a shard has time.
+// Receive handles a heartbeat or ping from another Host, which is addressed to [Group]. It is called as soon as the
+// message arrives, so the message does not queue behind the groups' work.
 func (t *Table) Receive(now time.Duration, m raft.Message) {
 	if m.Cluster != t.o.Cluster || m.Group != Group || m.To != t.o.ID || m.From == t.o.ID {
 		return

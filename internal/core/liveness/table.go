@@ -43,7 +43,7 @@ type Options struct {
 
 // Levels is the state of this process that its heartbeats report.
 type Levels struct {
-	// Lag is the age of the oldest work that a shard or the disk has not finished.
+	// Lag is the age of the oldest unfinished work in the queues of this process's event loops and disk.
 	Lag      time.Duration
 	DiskFull bool
 }
@@ -51,7 +51,7 @@ type Levels struct {
 // Output lists the work that the caller of Tick must carry out. The next Tick reuses the slices.
 type Output struct {
 	Messages []Outgoing
-	// Wake lists the groups that need a turn.
+	// Wake lists the groups whose event loops must run, so that they notice a change in liveness.
 	Wake []raft.GroupID
 }
 
@@ -61,8 +61,8 @@ type Outgoing struct {
 	Message raft.Message
 }
 
-// Table is what a process knows of its peers. All methods may be called concurrently. Times are
-// those of the members' clock, and may arrive slightly out of order.
+// Table tracks which peer processes are live. All methods may be called concurrently. Their time arguments come from
+// the same monotonic clock that the members use, and may arrive slightly out of order.
 type Table struct {
 	o Options
 
@@ -70,25 +70,28 @@ type Table struct {
 	self atomic.Pointer[Self]
 	byID atomic.Pointer[map[raft.PeerID]*peer]
 
-	mu     sync.Mutex
-	now    time.Duration
-	peers  []*peer                         // sorted by id
-	groups [message.DigestBuckets][]*Links // indexed by digest bucket
+	mu    sync.Mutex
+	now   time.Duration
+	peers []*peer // sorted by id
+	// groups holds the groups of this process, in buckets by the hash of their names.
+	groups [message.DigestBuckets][]*Links
 	waker  waker
 	seq    uint64
 	// lag is the recent peak of Levels.Lag.
 	lag time.Duration
 
-	// oldest is when the oldest unfinished work was queued. advancedAt is when the field oldest last increased.
+	// oldest is when the oldest unfinished work in this process was queued. advancedAt is when that time last moved
+	// forward, which shows that the process makes progress.
 	oldest, advancedAt time.Duration
 
-	joined atomic.Bool // see [Links.Announce]
+	// joined is set if the peers have yet to be told that a new member has started here; see [Links.Announce].
+	joined atomic.Bool
 	joins  uint64
 
 	heartbeatAt, joinsAt time.Duration
 }
 
-// Self is what members know of their own process.
+// Self is the state of this process, as published to the members that run in it.
 type Self struct {
 	Run      uint32
 	Lag      time.Duration // the recent peak of [Levels].Lag
@@ -237,8 +240,8 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	}
 	send(b)
 	if p.link.Up && t.now >= p.pingAt {
-		// A ping that is sent just after the link came up may not count. So during the link's first election timeout,
-		// every heartbeat comes with a ping.
+		// Ping once per election timeout. While the link is younger than that, ping with every heartbeat instead,
+		// because a ping that is sent just after the link came up may go unrecorded.
 		if t.now-p.link.Since >= t.o.ElectionTimeout {
 			p.pingAt = t.now + t.o.ElectionTimeout
 		}

@@ -4,30 +4,31 @@ import (
 	"time"
 )
 
-// A change in a peer's state concerns thousands of groups, and each group's turn may start an election. So groups are
-// woken in batches, only as fast as the processes can handle them. Callers then don't have to wait behind thousands of
-// turns.
+// A change in a peer's state can affect thousands of groups, and each may start an election when it is woken. So groups
+// are woken in batches, only as fast as the processes can handle them. Otherwise user requests would queue behind all
+// that work.
 const (
-	wakeSteps = 10 // batches per heartbeat interval
-	// wakeBatch is the size of the first batch. With the default heartbeat interval, batches of this size wake 6,400
-	// groups per second. Each later batch may grow by wakeBatch, up to wakeBatchMost. Growth is gradual because a
-	// batch raises the measured lag only several steps later.
+	// wakeSteps is how many batches of groups are woken per heartbeat interval.
+	wakeSteps = 10
+	// wakeBatch is how many groups are woken in the first batch, which by default amounts to 6,400 groups per second.
+	// Each later batch may grow by wakeBatch, up to wakeBatchMost. Growth is gradual because the load from a batch
+	// shows in the measured queueing delay only several batches later.
 	wakeBatch     = 64
 	wakeBatchMost = 10 * wakeBatch
-	// wakeBatchLagging is the batch size when this process lags by one heartbeat interval. With more lag, batches are
-	// smaller still.
+	// wakeBatchLagging is how many groups are woken at a time when this process's queueing delay is one heartbeat
+	// interval. With a longer delay, even fewer are woken.
 	wakeBatchLagging = 16
 )
 
-// waker is the queue of the groups that are to be given a turn.
+// waker is the rate-limited queue of the groups that wait to be woken.
 type waker struct {
 	queue []*Links // oldest first; each at most once
 	at    time.Duration
-	// batch is the size of the last batch, or 0 if that batch emptied the queue.
+	// batch is how many groups were woken together last time, or 0 if that emptied the queue.
 	batch int
 }
 
-// wake queues a group for a turn.
+// wake adds a group to the queue of groups to wake, unless it is queued already.
 func (t *Table) wake(l *Links) {
 	if !l.queued {
 		l.queued = true
