@@ -9,16 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A comparison of the members' states uses two configuration entries. The first names its own index as pending. Each
-// member captures its state when it applies that entry, and reports the digest once it is computed. The second entry
-// has the result. Commands continue in between, and any leader can finish a comparison that another began.
+// Comparing the members' state machines takes two configuration entries. The first starts the comparison, by setting
+// Verification.Pending to its own index. Each member captures its state when it applies that entry, and sends a digest
+// of the state to the leader. The second entry records the result. Commands continue in between, and any leader can
+// finish a comparison that another began.
 
 // slowDigest limits how long the leader waits for the remaining digests once a majority has answered. The limit is
 // slowDigest times the time that the majority took.
 const slowDigest = 10
 
-// LastComparison returns the time from which a leader schedules the next comparison. It includes the leader's own
-// last digest as a follower, so that leader changes don't postpone the next comparison.
+// LastComparison returns when the members' states were last compared, for scheduling the next comparison. A comparison
+// in which this leader took part as a follower counts too, so that leader changes don't postpone the next one.
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
 // verify begins or finishes a comparison of the members' states, and reports whether it did.
@@ -70,8 +71,10 @@ func (r *Review) collectDigests(
 	return digests, len(awaited) == 0 || r.until != 0 && h.Now >= r.until
 }
 
-// compare returns the result of the pending comparison. Equal digests count across versions, but different digests
-// from different versions prove nothing. A member for which nothing is proven keeps its diverged or disputed mark.
+// compare classifies the members by the digests of their states. A member has agreed if it matches the majority, has
+// diverged if it differs from the majority, and is disputed if it only differs from some other member. Differences
+// count only between members that run the same version. A member stays diverged or disputed until a comparison proves
+// otherwise.
 func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) raft.Verification {
 	right := majorityDigest(conf, digests)
 	before := &conf.Verification
@@ -95,10 +98,10 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 	return v
 }
 
-// majorityDigest returns the digest that a majority of the voters has, or zero if there is none.
+// majorityDigest returns the state digest that a majority of the voters has, or zero if there is none.
 //
-// A member that is known to have diverged confirms no digest, because another member may have copied its state. Its
-// digest counts only if all voters agree, so that no voter is outvoted.
+// A member that is known to have diverged does not count toward that majority, because another member may have copied
+// its wrong state. The exception is if all voters have the same digest.
 func majorityDigest(
 	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
 ) message.Digest {

@@ -1,11 +1,10 @@
-// Package metadata keeps up to date what a configuration says about its members besides who they
-// are: their descriptions and schemas, the version of the group, and whose state has diverged.
+// Package metadata maintains the metadata in a configuration: the members' versions, labels and schemas, the group's
+// state machine version, and the list of members whose state has diverged.
 //
-// All are kept up to date in one way. A follower reports to the leader for as long as its
-// configuration lacks something that it knows ([Own]), and the leader appends a configuration with
-// the same members and new metadata ([Review]). So nothing is acknowledged, a lost report or a lost
-// leader needs no special case, and a group that uses none of this sends and writes nothing. Docs:
-// docs/internals/decisions/0016-notes-in-the-configuration.md.
+// A follower keeps reporting its metadata ([Own]) to the leader until it sees that metadata in the configuration. The
+// leader appends a configuration with the same members and the new metadata ([Review]). So reports need no
+// acknowledgement, a lost report or a leader change needs no special case, and a group without metadata sends and
+// writes nothing. Docs: docs/internals/decisions/0016-notes-in-the-configuration.md.
 package metadata
 
 import (
@@ -21,29 +20,35 @@ import (
 type Own struct {
 	self raft.Description
 
-	// withheld is how far the member keeps the group's version below its own.
+	// withheld delays an upgrade: the group's state machine version may rise only to the member's own version minus
+	// withheld.
 	withheld uint32
-	// tellUntil is set when the field withheld decreases. Until that time, the member keeps waking a sleeping leader
-	// to report the higher version that it now allows.
+	// tellUntil is set when the member starts to allow a higher state machine version for the group. Until that time,
+	// it keeps waking an idle leader to report the change.
 	tellUntil time.Duration
 
 	// digest is the newest digest of the member's state.
 	digest message.Digest
-	// digestedAt is when digest was computed, or else when the comparison schedule began.
-	digestedAt       time.Duration
-	wantedAfter      raft.Index // see [Own.VerifyAfter]
-	waits            bool       // see [Own.Defer]
-	recheckRequested bool       // see [Own.RequestRecheck]
-	// flagged is set if the member was marked as diverged or disputed at the last heartbeat.
+	// digestedAt is when the member last computed a digest of its state. Initially it is the time passed to [NewOwn].
+	digestedAt time.Duration
+	// wantedAfter is the index above which the member wants the members' states to be compared, or 0.
+	wantedAfter raft.Index
+	// waits is set while the member postpones its requests to compare the members' states.
+	waits bool
+	// recheckRequested keeps [Own.RequestRecheck] from requesting the same state comparison again.
+	recheckRequested bool
+	// flagged is set if, at the last heartbeat, the configuration said that this member's state differs from other
+	// members'.
 	flagged bool
 }
 
-// NewOwn returns the metadata of a member whose schedule of comparisons begins at the given time.
+// NewOwn returns a member's initial metadata. The first periodic comparison of the members' states is scheduled
+// relative to the given time.
 func NewOwn(self raft.Description, begin time.Duration) Own {
 	return Own{self: self, digestedAt: begin}
 }
 
-// Report returns what the member tells its leader in answer to a round of heartbeats.
+// Report returns the message in which the member sends its metadata to the leader after the given heartbeat round.
 func (o *Own) Report(round uint64) *message.Report {
 	return &message.Report{
 		Round: round, Version: o.self.Version, Withheld: o.withheld, Labels: o.self.Labels,
@@ -51,13 +56,13 @@ func (o *Own) Report(round uint64) *message.Report {
 	}
 }
 
-// HasNews reports whether the member knows something that the configuration lacks.
+// HasNews reports whether the member should send its metadata to the leader, because conf does not reflect it yet.
 func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
-// Waits reports whether the member waits for a configuration with new metadata. A member whose recorded version is
-// above the group's does not count as waiting for that reason, because an upgrade may take days.
+// Waits reports whether the member expects the leader to record new metadata soon. Merely running a higher version than
+// the group does not count, because upgrading the other members may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -72,8 +77,8 @@ func sameDescription(a, b raft.Description) bool {
 	return a.ID == b.ID && a.Version == b.Version && maps.Equal(a.Labels, b.Labels)
 }
 
-// Withhold keeps the group's version at least the given number below the member's. If that allows a higher version
-// than before, the member keeps reporting that version until the time tellUntil.
+// Withhold limits the group's state machine version to the member's own version minus versions. If that raises the
+// limit, the member keeps reporting the new limit to the leader until tellUntil.
 func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	if versions < o.withheld {
 		o.tellUntil = tellUntil
@@ -81,13 +86,13 @@ func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	o.withheld = min(versions, o.self.Version)
 }
 
-// Allows returns the highest version that the member lets its group have.
+// Allows returns the highest state machine version to which this member lets the leader upgrade the group.
 func (o *Own) Allows() uint32 { return o.self.Version - o.withheld }
 
 // Digested records the digest of the member's state.
 func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digestedAt = d, now }
 
-// VerifyAfter asks for a comparison of the states at a later index than i.
+// VerifyAfter requests a comparison of all members' state machines at some index above i.
 func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) }
 
 // Defer sets whether the member postpones its requests for a state comparison.
@@ -109,15 +114,16 @@ func (o *Own) asksAfter() raft.Index {
 	return o.wantedAfter
 }
 
-// unmet reports whether a state comparison was requested after an index, and none has begun since.
+// unmet reports whether a request to compare the members' states above the given index is still open, because no such
+// comparison has begun. Index 0 means that there is no request.
 func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck requests a state comparison if the last one did not confirm this member's state. The recorded result
-// may be out of date: the member may have been rebuilt since it was marked as diverged, or it may have lost that mark
-// by being removed and added again. The member asks once it has caught up after its start, and again whenever the mark
-// is cleared.
+// RequestRecheck requests a new comparison of the members' states, unless the last one found this member's state
+// correct. The recorded result may be out of date. A member that is listed as diverged may have been rebuilt since. And
+// a diverged member drops off that list if it is removed and added again. So the member checks once it has caught up
+// after a start, and again whenever it drops off the list.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

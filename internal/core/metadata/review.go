@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Review is the leader's state for turning the members' reports into configuration metadata.
+// Review runs on the leader, and updates the configuration from the metadata that the members report.
 type Review struct {
 	// index identifies the pending state comparison, and since is when this leader first saw it.
 	index raft.Index
@@ -17,13 +17,14 @@ type Review struct {
 	until time.Duration
 }
 
-// Evidence is what a leader knows when it reviews the metadata.
+// Evidence is the input from which [Review.Revise] updates the metadata in a configuration.
 type Evidence struct {
 	Now time.Duration
 	// Reports holds the recent report of the leader, and of every peer that receives the log. The value is nil for a
 	// peer that has sent none.
 	Reports map[raft.PeerID]*message.Report
-	// Expected lists the members that are believed to be up and to support comparisons.
+	// Expected lists the members whose state digests the leader waits for, because they seem to be up and to run a
+	// release that sends digests.
 	Expected []raft.PeerID
 
 	Commit, Last raft.Index
@@ -31,7 +32,8 @@ type Evidence struct {
 	ComparisonDue bool
 	// Patience is the minimum time that a state comparison waits for the digests of a minority.
 	Patience time.Duration
-	MaxBytes int // see [MaxBytes]
+	// MaxBytes is the size limit of the encoded configuration; see [MaxBytes].
+	MaxBytes int
 }
 
 // Revise brings the metadata of a configuration up to date, and reports whether it has changed.

@@ -6,12 +6,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file records in a configuration which commands each member's program can decode: its schema.
+// This file records each member's schema in the configuration. A schema says which commands the member's program can
+// decode.
 //
-// A configuration stores each distinct schema once, ordered from the oldest program to the newest. A schema that is
-// recorded later normally counts as newer. A member's first report is an exception, because it does not show that the
-// program was upgraded. So in a new group the majority's schema comes first, even if the first leader runs a newer
-// program.
+// Each distinct schema is stored once, ordered from the oldest program to the newest. When a member changes to a new
+// schema, that is taken as an upgrade, and the schema goes last. A member's very first schema says nothing about age.
+// So in a new group the majority's schema counts as the oldest, even if the leader recorded another one before it.
 
 // SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
@@ -23,8 +23,8 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	return ""
 }
 
-// SchemaFits reports whether a schema is small enough to be recorded; see [MaxBytes]. Three schemas of the maximum
-// size fit beside the descriptions.
+// SchemaFits reports whether a schema is small enough to be recorded in a configuration of at most maxBytes; see
+// [MaxBytes]. The limit leaves room for three schemas in addition to the members' versions and labels.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
 
 // SetSchema replaces the schema of a member, and reports whether that has changed the

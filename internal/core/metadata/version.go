@@ -47,7 +47,8 @@ func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error 
 	if hosted {
 		advice += ", and no process that shares a group with one of them runs the earlier program"
 	}
-	// Without a life ID the configuration has no descriptions, so lagging would list the upgraded members too.
+	// conf.Life is 0 until all members run a library release that reports versions. Before then every member appears to
+	// be outdated, so don't name any in the error.
 	if conf.Life == 0 {
 		advice = "members tell their versions only once none runs an earlier release of this library: " +
 			"finish that upgrade"
