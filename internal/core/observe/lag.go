@@ -9,10 +9,11 @@ import (
 // Lag says how well one index keeps up with another, such as a member's applied index with the
 // commit index. It is measured in time, because a number of entries means nothing without the load.
 type Lag struct {
-	// CaughtUp is set once the trailing index has reached a value that its goal had at some earlier measurement.
+	// CaughtUp is set once the trailing index (such as the applied index) has reached a value that the leading index
+	// (such as the commit index) had at some measurement.
 	CaughtUp bool
-	// Behind is a lower bound on the time between the goal reaching a value and the trailing index reaching that
-	// value.
+	// Behind is a lower bound on how long the trailing index (such as the applied index) takes to reach a value after
+	// the leading index (such as the commit index) has reached it.
 	Behind time.Duration
 	// Stalled is how long the index has been behind without advancing.
 	Stalled time.Duration
@@ -27,15 +28,17 @@ type lagMeter struct {
 	index, goal raft.Index // the values at the last measurement
 	movedAt     time.Duration
 
-	lapEnd           raft.Index
-	lapBegan, lapped time.Duration // lapped is the duration of the last lap
+	lapEnd raft.Index
+	// lapBegan is when the index began to chase its current target, lapEnd. lapped is how long it took to reach the
+	// previous target.
+	lapBegan, lapped time.Duration
 }
 
-// skip leaves out the time since the last measurement, in which there was nothing to do.
+// skip restarts the meter's timers after an idle period, so that the idle time does not count as lag.
 func (m *lagMeter) skip(now time.Duration) { m.lapBegan, m.movedAt = now, now }
 
-// note takes a measurement. An index that falls belongs to a member that has restarted, and has to
-// catch up again.
+// note records the current values of the trailing index and of the index that it follows. If the trailing index has
+// decreased, its member has restarted, so the measurement starts over.
 func (m *lagMeter) note(now time.Duration, index, goal raft.Index) {
 	if !m.begun || index < m.index {
 		*m = lagMeter{begun: true, lapEnd: goal, lapBegan: now}
