@@ -17,7 +17,8 @@ func (m *member) applyNext() {
 		return
 	}
 	a := checkedApplier{m.snapshots.Applier, m}
-	if m.applyQueue.Empty() { // work without entries takes no virtual time
+	// If there are no entries to apply, do any other queued work at once, without a simulated delay.
+	if m.applyQueue.Empty() {
 		rest := m.applyQueue.Take(apply.Work{})
 		rest.Do(a)
 		return
@@ -32,7 +33,8 @@ func (m *member) applyNext() {
 	m.after(d, func() {
 		work.Do(a)
 		if !m.up() {
-			return // applying has stopped the member
+			// An error during work.Do has stopped the member.
+			return
 		}
 		m.applying, m.levels.AppliedTime = false, a.Time()
 		m.arrivedIf(m.machine.Awaits.Applied())
@@ -41,16 +43,17 @@ func (m *member) applyNext() {
 	})
 }
 
-// hang keeps the state machine from returning, until the member is restarted or the cluster heals.
+// hang simulates a stuck state machine: the member applies no more entries until it restarts or the faults end.
 func (m *member) hang() { m.hung = m.up() }
 
-// wake lets the state machine return.
+// wake ends a simulated hang of the state machine, and resumes applying entries.
 func (m *member) wake() {
 	m.hung = false
 	m.applyNext()
 }
 
-// checkedApplier passes the applier's calls to the checkers. It does nothing once the member is down.
+// checkedApplier wraps a member's applier, and reports the entries and snapshots that it applies to the invariant
+// checkers. It does nothing once the member is down.
 type checkedApplier struct {
 	*apply.Applier
 	m *member
@@ -111,7 +114,8 @@ func (m *member) failedToApply(err error) bool {
 	return true
 }
 
-// staged checks the state machine's state if the batch contains a chunk of a backup.
+// staged compares the member's state with the expected state if the applied batch contains a chunk of a backup that is
+// being restored.
 func (m *member) staged(batch []raft.Entry) {
 	for i := range batch {
 		if batch[i].Kind == raft.EntryRestore {

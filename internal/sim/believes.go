@@ -10,16 +10,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assurance records when a member last learned that its group does not need an unknown peer as leader. The simulator
-// tracks this itself, so that it does not depend on the code under test.
+// assurance records when a member last had evidence that the voters it knows are working: it heard of a leader, or the
+// voters answered it. While that evidence is recent, the member must not accept a leader from outside its
+// configuration. The simulator tracks this independently of the code under test.
 type assurance struct {
-	// ledAt is when the member last started, led, or heard from its leader or from a voter that has a leader.
+	// ledAt is when the member last knew that its group had a leader: it was the leader, got a heartbeat, or heard from
+	// a voter that has a leader. Starting the member also sets ledAt.
 	ledAt time.Duration
-	// answeredAt is when each voter last sent its configuration. The map is never ranged over.
+	// answeredAt is when each voter last replied to this member with its configuration. Don't iterate over the map,
+	// because its random order would make runs nondeterministic.
 	answeredAt map[raft.PeerID]time.Duration
 }
 
-// noteAssurance updates the member's assurance from a message that it is about to receive.
+// noteAssurance records the current time if an incoming message shows that the member's group has a leader, or that one
+// of its voters is reachable.
 func (m *member) noteAssurance(msg *raft.Message) {
 	switch b := msg.Body.(type) {
 	case *message.Heartbeat:
@@ -39,9 +43,11 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has recently learned that its group needs no unknown peer. The core inquires about
-// an unknown peer for four election timeouts. Only the last 3.5 count as recent here, because the member's clock may be
-// fast.
+// assured reports whether the member has recently heard of a leader, or heard from a quorum of its voters. Such a
+// member must not accept a leader from outside its configuration.
+//
+// The core asks its voters for four election timeouts before it accepts such a leader. Only the last 3.5 count as
+// recent here, because the member's clock may be fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||
@@ -52,18 +58,23 @@ func (m *member) assured() bool {
 		})
 }
 
-// acceptsUnknownPeers reports whether, according to docs/internals/TRUST.md, the member may currently believe a
-// non-member.
+// acceptsUnknownPeers reports whether the member is currently allowed to trust a peer outside its configuration that
+// wants to lead. The rules are in docs/internals/TRUST.md.
 func (m *member) acceptsUnknownPeers() bool {
 	s := &m.Status
 	switch {
-	case !m.Configuration().Founded() || !s.Configuration.Founded(): // the member never had a leader
+	// The member has never had a leader, so it can't know the group's current voters.
+	case !m.Configuration().Founded() || !s.Configuration.Founded():
 		return true
-	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID): // the member has no other voter to ask
+	// The member is the only voter that it knows of, and its own vote does not count. So it can't ask any voter whether
+	// an unknown peer is legitimate.
+	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID):
 		return true
 	case m.assured():
 		return false
 	}
 	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
-	return !m.c.strict() || noVote && !s.WasCurrent // the member may be replaying old configurations
+	// With StrictMembership, a member accepts unknown peers only if it has no vote and has not caught up since it
+	// started. It may be replaying old configurations that don't list the current leader.
+	return !m.c.strict() || noVote && !s.WasCurrent
 }

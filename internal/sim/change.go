@@ -19,7 +19,8 @@ var errImpatient = errors.New("the caller has stopped waiting")
 type operator struct {
 	c    *Cluster
 	draw *swarm.Stream
-	// aims is a separate random stream for the draws that only seeds with witnesses make.
+	// aims supplies the random choices about witnesses. It is a separate stream, so that those choices don't affect the
+	// operator's other random choices.
 	aims *swarm.Stream
 	// last holds the edits that the operator requested last. from is the index of the configuration on which those
 	// edits were based.
@@ -84,7 +85,9 @@ func (o *operator) act() {
 	case stale < 0.2:
 		ifIndex = conf.Index - raft.Index(record.Bit(stale < 0.05 && conf.Index > 1))
 	}
-	if user { // admin.receive checks survivesChange
+	// A user's call is forwarded to the leader, where admin.receive rejects changes that the group would not survive.
+	// Only a direct request needs that check here.
+	if user {
 		m.userCalls(&checkers.Call{Edits: edits}, ifIndex, patience)
 	} else if !c.survivesChange(m, edits) {
 		return
@@ -123,7 +126,8 @@ func (c *Cluster) transferTarget(u float64) raft.PeerID {
 	return ""
 }
 
-// askChange asks a member for a membership change. The caller gives up after patience, unless that is 0.
+// askChange asks a member for a membership change. If patience is nonzero, it is the timeout after which the request is
+// withdrawn.
 func (c *Cluster) askChange(
 	m *member, edits []message.Edit, ifIndex raft.Index, patience time.Duration,
 ) *checkers.Request {

@@ -17,17 +17,19 @@ import (
 // op is an operation of a client at a member.
 type op struct {
 	checkers.Op
-	// client is nil if a script or the liveness phase made the operation.
+	// client is the simulated client that issued the operation. It is nil if a test script or the simulator itself
+	// issued it.
 	client *client
 	m      *member
 	// chunk is set if the operation carries a chunk of a backup.
 	chunk *chunk
-	// command is set if the operation belongs to a session.
+	// command is the client session command that this operation tries to commit, or nil if the operation uses no
+	// session.
 	command *sessionCommand
 	// err is why the operation failed.
 	err error
 
-	// proposal is kept until the member takes it.
+	// proposal holds a write's data until the member fetches it through the Proposal method.
 	proposal core.Proposal
 }
 
@@ -39,7 +41,7 @@ type client struct {
 	modes *swarm.Stream
 	// waiting counts the operations of the current call that have no outcome yet.
 	waiting int
-	// call is the number of the current call.
+	// call numbers the client's requests, so that the timeout of an earlier request can't end the current one.
 	call uint64
 }
 
@@ -92,7 +94,8 @@ func (cl *client) issue() {
 	cl.c.write(cl, m, key, size, burst, flavour)
 }
 
-// settled counts an operation of the present call that has its outcome.
+// settled records that one of the client's outstanding operations has finished. After the last one, it schedules the
+// client's next request.
 func (cl *client) settled(o *op) {
 	if cl == nil || cl.waiting == 0 {
 		return
@@ -133,7 +136,7 @@ func (c *Cluster) write(cl *client, m *member, key, size, burst int, flavour flo
 	return ops[0]
 }
 
-// commands describes one proposal of n commands of the given size, for scripts and the liveness phase.
+// commands describes a batch of test commands: how many there are, and the size of each.
 type commands struct{ n, bytes int }
 
 // writeTo makes a member propose commands that belong to no client. It returns the first operation.
@@ -268,7 +271,8 @@ func (o *op) crashed() {
 	}
 }
 
-// call runs a call of one of the member's own users, now or once the member is no longer paused.
+// call runs f, which simulates an API call by the application in the member's process. If that process is paused, f
+// runs when it resumes.
 func (m *member) call(f func()) {
 	if m.paused {
 		m.deferredCalls = append(m.deferredCalls, f)

@@ -7,7 +7,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// clocks holds the errors of one machine's monotonic clock and wall clock. Both run at the same rate.
+// clocks describes how one machine's monotonic clock and wall clock deviate from the true time. Both clocks run at the
+// same rate.
 type clocks struct {
 	rate float64
 	// sleepAt is when the machine was suspended, or 0 while it runs.
@@ -17,9 +18,10 @@ type clocks struct {
 	// shown is an upper bound of all times that the wall clock has shown.
 	shown ceiling
 
-	// disturbed is set if the member has had no turn since a clock was disturbed.
+	// disturbed is set if the member has not read its clocks since the last clock fault: a suspension or a jump of the
+	// wall clock.
 	disturbed bool
-	// steadyAt is the earliest time for the next disturbance.
+	// steadyAt is the earliest time at which the simulator may inject another clock fault on this machine.
 	steadyAt time.Duration
 }
 
@@ -39,8 +41,9 @@ func (m *member) endSuspension() {
 	}
 }
 
-// mayDisturb reports whether a clock of the member may be disturbed for d now. Disturbances are kept apart, because two
-// in quick succession may cancel out, so that the machine could detect neither.
+// mayDisturb reports whether a clock fault of duration d may be injected on the member now, and if so records it. Clock
+// faults are spaced out because two can cancel each other. For example, no program can detect a suspension if the wall
+// clock is then set back by the same amount.
 func (m *member) mayDisturb(d time.Duration) bool {
 	if !m.up() || m.paused ||
 		m.c.history.Excuse(checkers.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {
@@ -63,7 +66,7 @@ func (m *member) suspend(d time.Duration) {
 	m.pause(d)
 }
 
-// setClockOf sets a machine's wall clock forward or back, by hours or hardly at all.
+// setClockOf sets a random machine's wall clock forward or back, by between a millisecond and five hours.
 func (c *Cluster) setClockOf(e *episode) {
 	m := c.pickMember(e)
 	if !m.mayDisturb(0) {

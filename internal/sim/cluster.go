@@ -32,10 +32,11 @@ type Config struct {
 	// Finish, if not nil, is called at the end of the run.
 	Finish func(*Cluster)
 
-	// OneGroup skips the phases that involve other groups.
+	// OneGroup simulates only the main Raft group. It skips the later phases, which create new groups to test operator
+	// mistakes and shared hosts.
 	OneGroup bool
 
-	// Protocol, if not nil, translates all messages.
+	// Protocol, if not nil, makes the members communicate in the wire protocol of another Raft library.
 	Protocol Protocol
 }
 
@@ -63,23 +64,28 @@ type Cluster struct {
 	forgetful *forgetful
 	// away is the member that is cut off until the faults end, or nil.
 	away *member
-	// unhealthy lists the members that keep their faults in the degraded phase.
+	// unhealthy lists the members that stay faulty while the simulator tests that a healthy majority is enough to serve
+	// clients.
 	unhealthy []*member
-	// disputed records since when each claim of the health verdict has been wrong.
+	// disputed maps each currently false statement in the leader's health report to the time when it was first found
+	// false.
 	disputed   map[claim]time.Duration
 	entryTimes ceiling
 	// filter returns how many copies of a message are delivered. Scripts may set it.
 	filter func(from, to int, data []byte) int
 	// downgraded makes members speak protocol revision 0 from their next start. Scripts may set it.
 	downgraded bool
-	// withoutRelay lists the machines that a scenario starts with protocol revision 3.
+	// withoutRelay lists the machines that a test starts with protocol revision 3, an older version in which witnesses
+	// can't relay entries to other voters.
 	withoutRelay []int
 
-	// out is shared by all members, so that none can rely on it after its turn.
+	// out is the output buffer of all members. Sharing it exposes any member that still uses the buffer after its event
+	// loop iteration has ended.
 	out core.Output
 }
 
-// eventBudget is far more than any seed needs.
+// eventBudget is the default number of events after which a run fails as endless. It is far more than any correct run
+// needs.
 const eventBudget = 4_000_000
 
 func newCluster(cfg Config, t *timeline) *Cluster {
@@ -166,9 +172,14 @@ func (c *Cluster) build() {
 	}
 	if c.User != nil {
 		c.swarm.MakeRoom(c.User.Bytes)
-		c.swarm.Databases = 0          // the user's state machine starts empty
-		c.swarm.Batchers = 0           // a panic in the user's state machine should name the exact entry
-		c.swarm.Results.Varied = false // the user's program may depend on how gob numbers types
+		// Use no state machines that persist their own state, because the user's state machine is empty after each
+		// restart.
+		c.swarm.Databases = 0
+		// Apply entries one at a time, so that a panic in the user's state machine is reported for the exact entry.
+		c.swarm.Batchers = 0
+		// Use no gob-encoded results. Gob numbers types per process, so encoding ours could change the bytes that the
+		// user's code produces.
+		c.swarm.Results.Varied = false
 	}
 	if c.Budget == 0 {
 		c.Budget = eventBudget
@@ -277,7 +288,7 @@ func (c *Cluster) runWhile(cond func() bool, deadline time.Duration) bool {
 	return true
 }
 
-// safety is the first phase: faults fire and clients work.
+// safety runs the first phase of a simulation, in which clients read and write while random faults are injected.
 func (c *Cluster) safety() {
 	c.start()
 	c.runUntil(c.swarm.Length)
@@ -322,7 +333,6 @@ func (c *Cluster) anyLeader(u float64) *member {
 	return all[swarm.Scale(u, len(all))]
 }
 
-// member returns the member with that id, or nil.
 func (c *Cluster) member(id raft.PeerID) *member {
 	for _, m := range c.members {
 		if m.ID == id {

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// checkCompaction is the part of I31 about disks: once every member has a snapshot of everything, each member's log
-// takes no more space than its remaining entries and a few segments. It runs only where segments are small and values
-// large, so that filling some segments is quick.
+// checkCompaction checks that compaction frees disk space (invariant I31). It fills several log segments, and makes
+// every member take a snapshot. Each log must then take no more space than its remaining entries plus a few segments.
+// To stay fast, the check runs only if segments are small and commands large.
 func (c *Cluster) checkCompaction() {
 	w := &c.swarm
 	if !w.Snapshots || w.SegmentBytes > 8<<10 || w.ValueBytes < 100 {

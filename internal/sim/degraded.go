@@ -11,10 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// degraded is an extra phase between the safety and liveness phases of some seeds. It checks I38 by healing only a
-// majority. The other members keep their faults: dead links or lanes, and disks or state machines that hang.
-// Production looks like that for hours, and the majority must serve: one leader must stay, and commit and apply
-// writes promptly.
+// degraded is an optional phase that checks that a healthy majority is enough to serve clients (invariant I38). After
+// the random faults, it repairs only a majority. The other members have dead links, or hung disks or state machines, as
+// may last for hours in production. The group must keep a stable leader, and commit and apply writes promptly.
 func (c *Cluster) degraded() {
 	if !c.swarm.Degraded {
 		return
@@ -42,11 +41,12 @@ func (c *Cluster) degraded() {
 	}
 	must, changes := c.mustServe(d.Served), mostChanges
 	if c.history.Excuse(checkers.HostileLearner, c.hostileLearner() && d.Changed > changes) {
-		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // allow more changes for each term that the hostile learner may end
+		// A malicious learner can force an election about once in ten election timeouts, so allow more leader changes.
+		changes *= 2 + int((c.now-began)/(9*c.swarm.Election))
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
-		// The hostile learner may end a term once in ten election timeouts. Each time, an unhealthy member may be
-		// elected for its priority, and lead for five of those timeouts.
+		// Require fewer successful writes. A malicious learner can force an election once in ten election timeouts.
+		// Each time, a faulty member with a high priority may win, and stall the group for five timeouts.
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
@@ -61,19 +61,18 @@ func (c *Cluster) degraded() {
 		c.summary())
 }
 
-// mostChanges is how often leadership may change while the degraded cluster is measured. It allows for a leader that
-// has yet to find out that it is blocked, and for another that has to transfer leadership.
+// mostChanges is how many leader changes are allowed while only a majority is healthy. Some are legitimate: a faulty
+// leader may notice late that it can't make progress, and another leader may have to transfer leadership.
 const mostChanges = 4
 
-// hostileLearner reports whether a member of the group is hostile.
+// hostileLearner reports whether the simulated attacker, which forges messages, is currently a learner of the group.
 func (c *Cluster) hostileLearner() bool {
 	h := c.members[len(c.members)-1].hostile
 	return h != nil && h.isMember()
 }
 
-// checkServing replaces the check for stability where a learner is hostile. A learner may arrive
-// with a higher term of its own, so the leader has to step down now and then, but the group must
-// serve.
+// checkServing checks that a group with a malicious learner still acknowledges most writes. Such a group can't be
+// required to keep one leader, because the learner can occasionally depose the leader by sending a higher term.
 func (c *Cluster) checkServing() {
 	before := c.report.Degraded
 	for range servingTries {
@@ -89,14 +88,14 @@ func (c *Cluster) checkServing() {
 func (c *Cluster) silenceHostile() {
 	if h := c.members[len(c.members)-1].hostile; h != nil {
 		h.silent = true
-		// Wait for the replies to the hostile machine's last reads.
+		// Give the members time to answer the last read requests that the simulated attacker sent.
 		c.runUntil(c.now + c.roundTime() + 2*c.swarm.Heartbeat)
 		c.await("all members agree and nothing is pending", c.allAgree, c.now+c.convergenceBound())
 	}
 }
 
-// mustServe returns how many of the servingTries writes must be acknowledged promptly. A hostile learner may end a
-// leader's term once in ten election timeouts.
+// mustServe returns how many of the test writes, out of servingTries, must be acknowledged promptly. It requires fewer
+// if the group has a malicious learner, which can depose the leader once in ten election timeouts.
 func (c *Cluster) mustServe(served int) int {
 	const usual = servingTries * 9 / 10
 	if c.history.Excuse(checkers.HostileLearner, served < usual && c.hostileLearner()) {
@@ -117,15 +116,16 @@ func (c *Cluster) prefersUnhealthy(healthy []*member) bool {
 	})
 }
 
-// servingTries is how many writes a degraded cluster gets, two in each election timeout.
+// servingTries is how many writes are sent to test that a partly faulty cluster still serves clients. Two are sent per
+// election timeout.
 const servingTries = 60
 
-// settleTime is how long a degraded cluster may take to find a leader that can serve. Late messages
-// arrive, and each unhealthy member may lead for the five election timeouts after which a leader
-// notices that it is blocked.
+// settleTime returns how long a cluster with a faulty minority may take to elect a working leader. It allows for
+// delayed messages, and for each faulty member to be elected first. A faulty leader needs five election timeouts to
+// notice that it makes no progress.
 func (c *Cluster) settleTime() time.Duration { return c.inFlightTime() + 40*c.swarm.Election }
 
-// tryWrite gives the leader a write and counts whether it is acknowledged at once.
+// tryWrite proposes one write at the leader, and records in the run's report whether it is acknowledged promptly.
 func (c *Cluster) tryWrite() {
 	w, d := &c.swarm, &c.report.Degraded
 	next := c.now + w.Election/2
@@ -144,8 +144,8 @@ func (c *Cluster) tryWrite() {
 	c.runUntil(max(next, c.now))
 }
 
-// majority draws a smallest set of members with which the group must work. The result is empty if
-// there is none.
+// majority returns a random, minimal set of members that is enough to keep the group available. It returns nil if there
+// is no such set.
 func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	healthy := slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool {
 		return m.gone || !m.hasState()
@@ -153,7 +153,7 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	if c.isNew() || !c.canDecide(healthy) {
 		return nil
 	}
-	for n := len(healthy); n > 1; n-- { // shuffle
+	for n := len(healthy); n > 1; n-- {
 		i := draw.Pick(n)
 		healthy[i], healthy[n-1] = healthy[n-1], healthy[i]
 	}
@@ -168,8 +168,9 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// putHelpersFirst moves the voters that c.away has in its stored configuration to the front of list, and c.away itself
-// to the end. Losing those voters hurts most, because they could tell c.away the newer configuration.
+// putHelpersFirst sorts list in the order in which members should be made faulty. The member that was partitioned away,
+// c.away, comes last. The voters in its outdated configuration come first: losing them is the hardest case, because
+// they could tell it the current configuration.
 func (c *Cluster) putHelpersFirst(list []*member) {
 	rank := func(m *member) int {
 		switch {

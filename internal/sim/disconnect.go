@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// disconnect tells the receiver of a link that the connection has ended, after all earlier messages. A cut link does
-// not deliver even that.
+// disconnect notifies the link's receiver that the connection has closed. The notification arrives after all earlier
+// messages, and is lost if the link is partitioned.
 func (l *link) disconnect() {
 	wait := swarm.Exponential(l.draw.Unit(), l.c.swarm.LinkDelay)
 	if l.isCut(control) {

@@ -12,7 +12,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// effects carries out the work that a member's output requests. Each piece of work takes its own virtual time.
+// effects implements member.Host for the simulator. It performs the I/O that a member requests, such as writes and
+// sends, each with its own simulated delay.
 type effects struct{ *member }
 
 // Write implements member.Host.
@@ -55,7 +56,8 @@ func (e effects) Install(i core.Install) { e.snapshots.Install(i) }
 
 // Restored implements member.Host.
 func (e effects) Restored(r snapshot.Reader) {
-	if e.up() { // a crash has already closed the files
+	// Close the snapshot, unless the member has crashed, which has already closed its files.
+	if e.up() {
 		e.Discard(r)
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// groupTime is I51: a leader's clock alone can't move entry timestamps ahead, and timestamps keep advancing, whatever
-// the clocks have shown before.
+// groupTime names invariant I51: a leader whose clock is ahead of all others can't push entry timestamps into the
+// future. Timestamps must also keep advancing, even after clocks were set back.
 const groupTime = "I51 time is the group's, and moves on"
 
-// ceiling is an upper bound of the time that a clock could show now, given all readings passed to raise.
+// ceiling computes an upper bound on a clock's current time. It extrapolates the clock's earlier readings at the
+// fastest simulated clock rate.
 type ceiling struct{ atStart time.Time }
 
 // fastest returns how far the fastest simulated clock has advanced at a virtual time.
@@ -27,15 +28,19 @@ func (c *ceiling) covers(now time.Duration, t time.Time) bool {
 	return !t.After(c.atStart.Add(fastest(now)))
 }
 
-// checkEntryTimes checks the timestamps of the entries that a member writes as the leader of several voters. Another
-// machine's clock, or an earlier entry, must have reached about the same time.
+// checkEntryTimes checks that a leader does not give entries a future timestamp that only its own clock shows. Each
+// timestamp may be only slightly ahead of some other machine's clock, or of the time extrapolated from an earlier
+// entry. A sole voter is exempt.
 func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {
 		e := &entries[i]
-		// Clocks this close count as equal. The leader uses its own election timeout, which may have been tuned.
+		// Tolerate a clock skew of one second plus the leader's election timeout, which may have been raised at run
+		// time.
 		t := e.Time.Add(-time.Second - max(c.swarm.Election, m.LongestTimeout))
-		conf := &m.Status.Configuration // a configuration does not yet apply to its own entry
+		// A sole voter has no other clock to compare with. It still counts as alone for the configuration entry that
+		// adds more voters.
+		conf := &m.Status.Configuration
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
 		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
@@ -50,7 +55,8 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 // checkTimeMoves checks that the timestamps of two writes to a healed group advance.
 func (c *Cluster) checkTimeMoves() {
 	if c.swarm.Limits.Foreign {
-		return // entries have no timestamps in such a group
+		// Entries have no timestamps in a group with members of another Raft library.
+		return
 	}
 	write := func() time.Time {
 		var l *member

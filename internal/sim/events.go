@@ -12,7 +12,7 @@ type timeline struct {
 	now   time.Duration
 	queue eventQueue
 	trace record.Trace
-	// histories has one history for each group. step keeps their Now up to date.
+	// histories holds the checkers' history of each group. Cluster.step sets their Now field as virtual time advances.
 	histories []*checkers.History
 }
 
@@ -34,7 +34,6 @@ func (q *eventQueue) less(i, j int) bool {
 	return a.at < b.at || (a.at == b.at && a.seq < b.seq)
 }
 
-// push adds an event.
 func (q *eventQueue) push(at time.Duration, run func()) {
 	q.seq++
 	q.heap = append(q.heap, event{at, q.seq, run})

@@ -10,8 +10,9 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// fire reports whether a randomly drawn fault happens, and records the fault if so. Its class must be on, and
-// Config.Only must not exclude it. After the safety phase only lasting faults happen.
+// fire reports whether to inject a fault, and records the fault if so. drawn is the caller's random decision to inject
+// it. The fault is suppressed if its class is disabled, or if Config.Only excludes it. Once random faults have ended,
+// only classes for which Class.Lasting is true are injected.
 func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
 	if !drawn || !c.swarm.On[class] || !c.firing && !class.Lasting() {
 		return false
@@ -28,8 +29,8 @@ func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
 	return true
 }
 
-// episode is a fault that lasts for a while. All its draws are made in advance, so that they don't
-// depend on the state of the cluster.
+// episode holds the random parameters of one scheduled fault, such as a partition or a crash. They are all generated in
+// advance, so that they don't depend on the state of the cluster.
 type episode struct {
 	span  time.Duration
 	who   float64
@@ -38,7 +39,7 @@ type episode struct {
 	sides [16]float64
 }
 
-// startFaults schedules the first episode of every class that comes in episodes.
+// startFaults starts the timers for the faults that occur at random intervals, such as partitions and crashes.
 func (c *Cluster) startFaults() {
 	for _, x := range []struct {
 		class swarm.Class
@@ -166,8 +167,8 @@ func (c *Cluster) isolate(e *episode) {
 	l := c.pickMember(&episode{who: e.who, which: 0})
 	me, rest := []int{l.Index}, c.others(l.Index)
 	if c.fire(swarm.Stall, l.Index, c.swarm.On[swarm.Stall] && e.sides[0] < 0.5) {
-		// Also hang the leader's disk. A write of entries that no other member has may then finish after a new leader
-		// has truncated those entries.
+		// Stall the disk of the leader that is being isolated. This tests a write of unreplicated entries that finishes
+		// after a new leader has truncated those entries.
 		l.disk.Hang = time.Duration(2 * e.sides[1] * float64(e.span))
 	}
 	switch swarm.Scale(e.more, 3) {
@@ -240,7 +241,7 @@ func (c *Cluster) sendAway(e *episode) {
 	}
 }
 
-// crashInSnapshot arms a crash in the middle of the member's next step with a snapshot.
+// crashInSnapshot makes a random member crash in the middle of its next snapshot I/O.
 func (c *Cluster) crashInSnapshot(e *episode) {
 	m := c.pickMember(e)
 	m.snapshots.Trap = m.trap(e.sides[0], c.restartAfter(e))
@@ -260,8 +261,8 @@ func (c *Cluster) compactOne(e *episode) {
 
 func (c *Cluster) pauseOne(e *episode) { c.pickMember(e).pause(e.span) }
 
-// crash takes a member down, by loss of power or by killing its process, and schedules its restart.
-// A member that is already down keeps its restart.
+// crash takes a member down, by a power loss or by killing its process, and schedules its restart. It does nothing if
+// the member is already down.
 func (m *member) crash(power bool, restart time.Duration) {
 	if !m.up() {
 		return
@@ -292,8 +293,8 @@ func (m *member) fails(err error) {
 	m.restartAfter(restart)
 }
 
-// mayDamage reports whether a snapshot of m may be damaged. That is allowed only if the group can work without m's
-// state. A voter without state can't lead for long, and can't send a snapshot to lagging members.
+// mayDamage reports whether the simulator may corrupt a snapshot of m. The group must be able to work without m,
+// because a voter that can't load its snapshot can't stay leader, or send a snapshot to lagging members.
 func (c *Cluster) mayDamage(m *member) bool {
 	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }

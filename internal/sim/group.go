@@ -47,7 +47,6 @@ func (c *Cluster) loseVoter() {
 	}
 }
 
-// stopForGood stops the member, and marks it as gone.
 func (m *member) stopForGood() {
 	m.switchOff()
 	m.gone = true
@@ -60,9 +59,9 @@ func (m *member) switchOff() {
 	m.Life++
 }
 
-// repairMembership does what an operator would do once the faults have ended. It waits for changes in progress,
-// corrects addresses, removes lost members, and makes one more change. It returns how long it then took until a voter
-// with the highest priority led.
+// repairMembership acts as the operator after the faults have ended. It waits for membership changes in progress,
+// corrects addresses, removes lost members, and makes one more change as a test. Finally it waits until a voter with
+// the highest priority leads, and returns the duration of that last wait.
 func (c *Cluster) repairMembership() time.Duration {
 	if !c.swarm.Membership.Changes {
 		return 0
@@ -95,8 +94,8 @@ func (c *Cluster) awaitBestLeader() time.Duration {
 	return c.now - began
 }
 
-// longestPause is how many election timeouts a leader may wait before it transfers to a voter of higher priority,
-// after five transfers in a row have failed.
+// longestPause is the longest backoff, in election timeouts, before a leader retries a leadership transfer to a voter
+// of higher priority. It is reached after five consecutive failures.
 const longestPause = 350
 
 // retryChange asks the leader for the edits until they are made.
@@ -171,8 +170,8 @@ func (c *Cluster) bestLeads() bool {
 	return l.Status.Transferring == ""
 }
 
-// churn ends connections in a healthy cluster, those of one member at a time, so that the others
-// keep hearing the leader (I34).
+// churn repeatedly closes the connections to a random member of a healthy cluster. That must not cause an election,
+// because the other members still hear the leader.
 func (c *Cluster) churn(until time.Duration) {
 	draw := swarm.NewStream(c.Seed, 7004)
 	for c.now < until {
@@ -201,8 +200,8 @@ func (c *Cluster) checkRemoved() {
 	}
 }
 
-// countChanges counts the lost disks that a leader notices, and the joint configurations that it completes for a
-// predecessor.
+// countChanges updates two statistics if m is the leader: how often it found that a voter had lost its disk, and how
+// often it completed a joint configuration that an earlier leader began.
 func (m *member) countChanges(before *core.Status) {
 	n, s := &m.c.report.Membership, &m.Status
 	if s.Role != core.Leader {

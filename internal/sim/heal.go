@@ -12,9 +12,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// liveness is the second phase, and checks I33. All faults heal. The cluster must then elect one leader, commit a
-// write, serve a read on every member, and reach the same state everywhere. The time limit is computed from the run's
-// random parameters.
+// liveness ends all faults, and checks that the cluster recovers (invariant I33). The cluster must elect one leader,
+// commit a write, serve a read on every member, and reach the same state everywhere. The time limit is computed from
+// the run's random parameters.
 func (c *Cluster) liveness() {
 	c.heal()
 	healed := c.now
@@ -53,7 +53,8 @@ func (c *Cluster) liveness() {
 	c.checkEnd()
 }
 
-// checkPace requires that the cluster has converged in the usual time.
+// checkPace fails the run if recovering from the faults took more than a fraction of the worst-case time,
+// convergenceBound. handover is the part of that recovery spent waiting for the highest-priority voter to lead.
 func (c *Cluster) checkPace(took, handover time.Duration) {
 	h, usual := c.history, c.convergenceBound()/usualShare
 	if h.Excuse(checkers.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
@@ -85,7 +86,8 @@ func (c *Cluster) checkEnd() {
 	c.history.Ended(group, back, applied, state)
 }
 
-// heal ends all faults but one: a voter may be lost for good.
+// heal ends all faults and repairs the cluster. In some runs it also stops one voter permanently, so that the group
+// must recover without it.
 func (c *Cluster) heal() {
 	c.endFaults()
 	c.loseVoter()
@@ -127,10 +129,10 @@ func (c *Cluster) repair() {
 	}
 }
 
-// convergenceBound returns how long convergence may take. It adds the events still in flight, a number of elections,
-// and one slow round for each entry of the longest log, because windows and batches may be as small as one entry. On a
-// slow link each entry counts three times. This also covers the link's queue, and the three heartbeats after which a
-// leader asks what has arrived.
+// convergenceBound returns the worst-case time for the cluster to converge after the faults end. It allows time for
+// delayed events to finish, for 20 elections, and for replicating the longest log one entry per round trip, because the
+// limits may be that tight. On links of limited speed it also allows for queued messages, for detecting their loss, and
+// for sending each entry three times.
 func (c *Cluster) convergenceBound() time.Duration {
 	w, round := &c.swarm, c.roundTime()
 	longest := 0
@@ -141,8 +143,8 @@ func (c *Cluster) convergenceBound() time.Duration {
 	return c.inFlightTime() + 20*(3*w.Election+round) + time.Duration(longest+10)*2*perEntry
 }
 
-// inFlightTime is how long it may take until everything that began before the cluster healed has
-// ended.
+// inFlightTime returns how long faults may still have effects after they end, such as delayed messages, pending
+// restarts and slow applies.
 func (c *Cluster) inFlightTime() time.Duration {
 	w := &c.swarm
 	late := w.RestartTime + 2*w.Election
@@ -151,7 +153,8 @@ func (c *Cluster) inFlightTime() time.Duration {
 			late += w.Span[class]
 		}
 	}
-	if w.On[swarm.Tune] { // lease promises and deadlines outlast the tuning
+	// Leases and timers that began under a temporarily raised election timeout keep their longer duration.
+	if w.On[swarm.Tune] {
 		late += swarm.MostTuned * w.Election
 	}
 	if w.LinkBytesPerSecond > 0 {
@@ -173,12 +176,13 @@ func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 	c.check(ok, "I33 convergence", "not within %v of healing: %s%s", deadline, what, c.summary())
 }
 
-// errStateWithheld ends a run that has met a known limit.
+// errStateWithheld is the panic value that ends a run, without failing it, when restoring a backup has deadlocked the
+// group. That is a known limitation; see endIfStateWithheld.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// endIfStateWithheld ends the run early if ok is false and a restore has deadlocked the group. That can happen when
-// state machines persist their own state: a voter needs a snapshot, nobody can save a snapshot until the restore ends,
-// and the restore can't end without that voter.
+// endIfStateWithheld ends the run without a failure if a check has failed (ok is false) because of a known deadlock.
+// The deadlock can occur while a backup is restored into state machines that persist their own state. A lagging voter
+// needs a snapshot, no member can take one until the restore ends, and the restore can't commit without that voter.
 func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
 	if ok || l == nil {
@@ -246,8 +250,8 @@ func (c *Cluster) allAgree() bool {
 	return c.allFollowLeader()
 }
 
-// checkStability is one half of I34: in a healthy cluster no term grows and no leader changes. Only a message from
-// before the cluster healed may still disturb it, so the check first waits for such messages to arrive.
+// checkStability checks that a healthy cluster keeps its leader and its term (invariant I34). It first waits for
+// messages that earlier faults have delayed, because those may still cause an election.
 func (c *Cluster) checkStability() {
 	if w := &c.swarm; w.On[swarm.Delay] || w.On[swarm.Duplicate] {
 		c.runUntil(max(c.now, w.Length+w.Span[swarm.Delay]+w.Span[swarm.Duplicate]))
@@ -256,7 +260,8 @@ func (c *Cluster) checkStability() {
 		c.checkServing()
 		return
 	}
-	if c.swarm.Membership.Priorities { // a late message may have deposed the preferred leader
+	// Wait until the highest-priority voter leads again, in case a delayed message has deposed it.
+	if c.swarm.Membership.Priorities {
 		c.awaitBestLeader()
 	}
 	l := c.leader()

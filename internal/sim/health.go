@@ -10,11 +10,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// truthfulVerdict is I50, which compares the health verdict with what the simulator knows: which writes are
-// acknowledged, and which links, disks and state machines are broken. A verdict may be late, but not for long.
+// truthfulVerdict names invariant I50: a member's health report must correctly say whether writes succeed, and which
+// members have broken links, disks or state machines. The report may be out of date only briefly.
 const truthfulVerdict = "I50 the verdict on health is true"
 
-// verdict returns what a running member would tell an operator now.
+// verdict returns a running member's current health report, as an operator would see it.
 func (m *member) verdict() health.Verdict {
 	facts := m.machine.Facts()
 	if m.host != nil {
@@ -23,18 +23,19 @@ func (m *member) verdict() health.Verdict {
 	return health.Judge(&facts)
 }
 
-// verdictDelay returns how long a health verdict may stay wrong.
+// verdictDelay returns how long a member's health report may take to reflect a fault or a recovery.
 func (c *Cluster) verdictDelay() time.Duration {
 	return (health.Patience+4)*c.swarm.Election + 20*c.roundTime()
 }
 
-// claim is one statement of a health verdict about one member.
+// claim identifies one way in which a health report can be wrong about a member, such as missing that member's fault.
 type claim struct {
 	what  string
 	about raft.PeerID
 }
 
-// dispute fails the run if a claim has been wrong at every check for longer than verdictDelay.
+// dispute records whether statement k of the health report v is currently wrong. It fails the run if the statement has
+// been wrong continuously for longer than verdictDelay.
 func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	since, disputed := c.disputed[k]
 	switch {
@@ -48,8 +49,9 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	}
 }
 
-// checkVerdict checks the leader's health verdict after each write in the degraded phase. A leader that is still
-// applying older entries answers late, and its verdict must say that it is behind.
+// checkVerdict compares the leader's health report with the injected faults, and with the outcome of a test write. If
+// the write is late only because the leader is still applying older entries, the report may say that the group can
+// commit, but must list the leader as behind.
 func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
@@ -72,8 +74,8 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 			working++
 		}
 	}
-	// The leader needs time to notice each further fault, even a fault that follows a recovery. So there is a separate
-	// claim for each number of working voters.
+	// Check that the report does not overstate how many more voters may fail (v.Spare). The leader needs time to notice
+	// each new fault, so the grace period restarts whenever the number of working voters changes.
 	tooMany := v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2
 	for n := range len(c.members) + 1 {
 		c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", n), l.ID},
@@ -81,7 +83,7 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	}
 }
 
-// brokenFor reports whether a member has a lasting fault that its leader can know of.
+// brokenFor reports whether member m has a persistent fault that leader l is able to detect.
 func (c *Cluster) brokenFor(l, m *member) bool {
 	n := len(c.members)
 	out, in := c.links[l.Index*n+m.Index], c.links[m.Index*n+l.Index]
@@ -92,7 +94,8 @@ func (c *Cluster) brokenFor(l, m *member) bool {
 
 func blames(v *health.Verdict, id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f health.Finding) bool {
-		return f.Member == id && f.Kind != health.Mismatched // Mismatched is about other groups; see I40
+		// Ignore findings that a peer belongs to another group. Package checkers verifies those in statusIsTrue.
+		return f.Member == id && f.Kind != health.Mismatched
 	})
 }
 

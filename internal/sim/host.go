@@ -16,9 +16,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// host is a machine that runs one member of each group. The members share its process, clocks, log and connections.
-// The shard, the liveness table and the log are the real ones of node.Host, and its goroutines are simulated as
-// events.
+// host simulates a node.Host: a machine that runs one member of each of several groups. The members share its process,
+// clocks, log and connections. It uses the production scheduler (shard), failure detector (liveness table) and log
+// store, but replaces their goroutines with simulated events.
 type host struct {
 	s             *site
 	index         int
@@ -27,25 +27,30 @@ type host struct {
 	volume        *storage.Volume
 	connections   []connection // indexed by the receiving host
 	livenessLinks []*link      // indexed by the receiving host
-	// sleepless is set if the host exchanges no Host heartbeats, like a process that calls node.Start.
+	// sleepless is set if the host exchanges no process-level heartbeats, like a process that calls node.Start. Its
+	// groups then can't pause their own heartbeats when idle.
 	sleepless bool
 	life      uint64 // rises with each boot and each crash
 	process
 }
 
-// process is what a host loses in a crash.
+// process holds a host's in-memory state, which a crash discards.
 type process struct {
-	shard          *shard.Shard[*member] // nil while the host is down
-	writes         shard.Batch[*member]
-	liveness       *liveness.Table // nil if the host is down or sleepless
+	shard  *shard.Shard[*member] // nil while the host is down
+	writes shard.Batch[*member]
+	// liveness tracks which other hosts are alive. It is nil if this host is down, or exchanges no process-level
+	// heartbeats.
+	liveness       *liveness.Table
 	livenessOutput liveness.Output
 	shedding       shard.Shedding
-	// heard holds each peer's last Host heartbeat, for the checkers. It is never ranged over.
+	// heard holds the last process-level heartbeat from each other host, for the checkers. Don't iterate over the map,
+	// because its random order would make runs nondeterministic.
 	heard map[raft.PeerID]lastHeartbeat
 
-	// turnAt and livenessAt are the virtual times of the shard's and the liveness table's timers, or 0 if unset.
+	// turnAt is the virtual time at which the members' event loop runs next, and livenessAt is when the failure
+	// detector does. Each is 0 if its timer is not set.
 	turnAt, livenessAt time.Duration
-	// stuck is set while the shard takes no turns, although Host heartbeats continue.
+	// stuck is set while the members' shared event loop is blocked. The host still sends its process-level heartbeats.
 	stuck    bool
 	paused   bool
 	resumeAt time.Duration
@@ -88,7 +93,7 @@ func (h *host) member(g raft.GroupID) *member {
 
 func (h *host) note(what string, nums ...uint64) { h.s.trace.Note(h.s.now, h.index, what, nums...) }
 
-// runs reports whether the host's members get their turns.
+// runs reports whether the event loop of the host's members is running.
 func (h *host) runs() bool { return h.shard != nil && !h.paused && !h.stuck }
 
 // after runs f when d has passed, unless the host has crashed by then. While the host is paused, f is deferred.
@@ -105,8 +110,8 @@ func (h *host) after(d time.Duration, f func()) {
 	})
 }
 
-// arm runs f a little after the host's clock shows t. It does nothing if *timer is already set to fire no later than
-// that.
+// arm schedules f for time t on the host's clock, possibly with a small random delay. *timer holds the pending
+// deadline. If that deadline is already as early or earlier, arm does nothing.
 func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	if t-h.clock() > time.Hour {
 		return
@@ -140,7 +145,8 @@ func (h *host) boot() {
 	offset := h.draw.Between(time.Millisecond, time.Hour)
 	for _, m := range h.members {
 		m.offset = offset
-		m.Life++ // cancel any restart that is already scheduled
+		// Cancel any restart that is already scheduled: it runs only if m.Life is unchanged.
+		m.Life++
 		delay := h.draw.Wait(h.s.election / 100)
 		if m.c.serving && h.draw.Chance(0.2) {
 			h.s.count("a late start")
@@ -206,8 +212,8 @@ func (h *host) pause(d time.Duration) {
 	})
 }
 
-// resume ends a pause. Timers and Host heartbeats may come before or after the messages of the
-// groups.
+// resume unpauses the host. It randomly runs the host's own deferred timers and heartbeats either before or after the
+// messages that are waiting for its members.
 func (h *host) resume() {
 	late := time.Duration(h.draw.Pick(2)) * time.Microsecond
 	for _, f := range h.deferred {
@@ -219,7 +225,7 @@ func (h *host) resume() {
 	}
 }
 
-// wake asks the shard to give a member a turn.
+// wake schedules m to run on the host's shared event loop.
 func (h *host) wake(m *member) {
 	m.seat.Wake(h.clock())
 	h.armTurn()
@@ -247,7 +253,8 @@ func (h *host) turn() {
 	h.armTurn()
 }
 
-// tick sends the Host heartbeats that are due, and wakes the groups that the liveness table names.
+// tick runs the host's failure detector. It sends the process-level heartbeats that are due, and wakes the members that
+// the detector asks it to wake.
 func (h *host) tick() {
 	now, wall := h.clock(), h.timekeeper().wallClock()
 	for _, m := range h.members {
@@ -268,7 +275,8 @@ func (h *host) tick() {
 	h.armLiveness()
 }
 
-// send encodes a Host heartbeat or a message of a group, and puts it on its link.
+// send encodes msg and sends it over the simulated network. msg is either a group's Raft message or a heartbeat between
+// hosts.
 func (h *host) send(addr string, msg *raft.Message) {
 	to := h.s.first().memberAt(addr).host
 	if h.s.loses != nil && h.s.loses(msg) {
@@ -300,8 +308,8 @@ func (h *host) receiveHeartbeat(data []byte) {
 	}
 }
 
-// streamEnded reports the end of a peer's connection to the liveness table or, without one, to each
-// member.
+// streamEnded reports a closed connection from peer to the host's failure detector, h.liveness. If the host runs no
+// failure detector, it notifies each member directly.
 func (h *host) streamEnded(
 	peer *member, toLiveness func(*liveness.Table, time.Duration, raft.PeerID),
 	toCore decide.StreamInput,

@@ -17,7 +17,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hosting is the state of a member that runs on a shared host.
+// hosting holds the extra state of a member that shares its machine with members of other groups.
 type hosting struct {
 	// host is nil if the member has its own machine.
 	host *host
@@ -30,16 +30,18 @@ type hosting struct {
 	askedToShed bool
 
 	bug bug
-	// tripped is set once the injected bug has triggered.
+	// tripped is set once the defect injected through the bug field has triggered, so that the member is expected to
+	// fail.
 	tripped bool
 
-	// turnAt is the time of the member's last turn, on its own clock.
+	// turnAt is when the member's event loop last ran, on the member's own clock.
 	turnAt time.Duration
 	// heardAt is when the member last received a message from its group, or was a quorum by itself.
 	heardAt time.Duration
-	// sentAt is when the member last sent a message to a working member.
+	// sentAt is when the member last sent a message to a peer that was running and free of faults.
 	sentAt time.Duration
-	// misledFor counts the consecutive election timeouts for which followsStaleLeader was true.
+	// misledFor counts the consecutive election timeouts for which the member has stayed idle although its leader has
+	// stopped or been replaced.
 	misledFor int
 }
 
@@ -47,15 +49,17 @@ type hosting struct {
 type bug int
 
 const (
-	noBug        bug = iota
-	panicsAtSend     // the member panics half way through an output
-	skipsAnIndex     // the member writes an entry with the wrong index
+	noBug bug = iota
+	// panicsAtSend makes the member panic when it next sends a message.
+	panicsAtSend
+	skipsAnIndex // the member writes an entry with the wrong index
 )
 
-// takeSeat adds a starting member to the host's shard and liveness table.
+// takeSeat registers a starting member with its host's shared event loop and failure detector.
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
-	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) { // sometimes pass the initial peer list again
+	// Sometimes restart an initial voter that has lost its data with its original Peers option.
+	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) {
 		o.Peers = m.c.first
 	}
 	o.NeverFounds = o.NeverFounds || m.LostBefore()
@@ -102,7 +106,9 @@ func (m *member) Turn(out *core.Output) (time.Duration, error) {
 
 // Left implements shard.Member.
 func (m *member) Left(err error) {
-	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the shard has recovered a checker's panic
+	// A failed invariant check panics, and the event loop has converted that panic into err. Fail the run with the
+	// original violation.
+	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) {
 		m.c.check(false, broken.Invariant, "%s: %s", m.label, broken.What)
 	}
 	if p := (*apply.Panic)(nil); errors.As(err, &p) {
@@ -142,8 +148,8 @@ func (m *member) sendShared(msg *raft.Message) {
 	m.seat.Send([]raft.Message{*msg}, m.machine)
 }
 
-// digest computes the digest for a state comparison. It reports the digest after a delay in which the group could
-// fall asleep.
+// digest hashes the member's state, so that the group can compare its replicas. It delivers the hash after a random
+// delay, to test the case that the idle group has stopped its heartbeats by then.
 func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	d := message.Digest{Index: at}
 	if pin != nil {
@@ -161,7 +167,8 @@ func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	})
 }
 
-// askToShed asks a running member to take a snapshot, and then to compact its trailing entries.
+// askToShed asks the member to free space in the shared log, by taking a snapshot and compacting even the entries that
+// it would normally retain. It returns false if the member is down.
 func (m *member) askToShed() bool {
 	if !m.up() {
 		return false

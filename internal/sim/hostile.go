@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// hostile is a machine that follows no rule (see [swarm.Hostile]). Until the run ends it sends
-// every kind of message, well-formed and false, to anybody. The others must be as safe and as live
-// as without it. It guesses well, because it sees the state of the member that it writes to.
+// hostile simulates an attacker (see [swarm.Hostile]). Until the run ends, it sends well-formed messages of every type,
+// with forged content, to random members. It reads the receiver's state to make them plausible. The group must stay
+// safe and available regardless.
 type hostile struct {
 	c        *Cluster
 	m        *member
@@ -68,7 +68,8 @@ func (h *hostile) isMember() bool {
 	return member || conf.Index == 0 && h.c.swarm.Hostile.Learner
 }
 
-// act sends one message. The number of draws does not depend on the outcome.
+// act sends one forged or replayed message to a random member. It consumes the same random numbers even if the message
+// is suppressed, so that later messages are unaffected.
 func (h *hostile) act() {
 	c, d := h.c, h.draw
 	to := c.members[d.Pick(len(c.members)-1)]
@@ -89,9 +90,9 @@ func (h *hostile) act() {
 	l.send(data, control, l.deliver)
 }
 
-// mayForge reports whether the hostile machine may send msg. It excludes two kinds of message whose harm is a known
-// limit. The first is any message to a member that currently believes non-members. The second is a valid command sent
-// as a learner, which the group would rightly commit.
+// mayForge reports whether the simulated attacker may send msg. It excludes two attacks that the library is documented
+// not to prevent. One is any message to a member that currently has to trust peers outside its configuration. The other
+// is a valid command from an attacker that is a learner, because learners may propose commands.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
 	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {
@@ -207,7 +208,8 @@ func (h *hostile) configuration(s *core.Status) raft.Configuration {
 	case 0:
 		conf = s.Configuration.Clone()
 	case 1:
-		if many > 1000 { // huge configurations are slow, so make only some
+		// Huge configurations slow down the simulation, so skip half of them.
+		if many > 1000 {
 			break
 		}
 		for i := range many {
@@ -241,8 +243,8 @@ func (h *hostile) entries(prev raft.LogID) (list []raft.Entry) {
 	return list
 }
 
-// command draws a command that a client could have written, a chunk of a backup with unknown flags,
-// or a command of a session with an unknown operation.
+// command returns a random forged proposal: a valid client command, a malformed backup chunk, or a malformed session
+// entry.
 func (h *hostile) command(s *core.Status) message.Command {
 	cmd := message.Command{Data: checkers.Command(checkers.ForgedSerial, 0, 0)}
 	switch kind := h.draw.Unit(); {

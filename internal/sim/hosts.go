@@ -25,7 +25,8 @@ type site struct {
 	loses func(*raft.Message) bool
 }
 
-// hosts is the last phase of a seed. It runs several new groups on shared hosts.
+// hosts runs the last phase of a simulation, in which several new Raft groups share the same machines, as with
+// node.Host.
 func (c *Cluster) hosts() {
 	before, w := c.now, swarm.DrawHosts(c.Seed)
 	s := c.newSite(&w)
@@ -45,7 +46,9 @@ func (c *Cluster) hosts() {
 	if s.draw.Chance(0.2) {
 		s.compares(g)
 	}
-	if s.draw.Chance(0.4) { // make the outage hit a group that defers its heartbeats
+	// Sometimes send a few spaced-out writes first. They make the leader postpone its heartbeats, so the outage below
+	// is also tested in that state.
+	if s.draw.Chance(0.4) {
 		s.checkSparseWrites(g, 10)
 	}
 	s.injectOutage(outages[s.draw.Pick(len(outages))], g)
@@ -102,7 +105,8 @@ func (s *site) fill() {
 	g.after(s.draw.Wait(s.election), s.fill)
 }
 
-// heal ends all faults. The groups must then catch up and go to sleep without any client call.
+// heal ends all faults. Without any client request, each group must then catch up and become quiescent, which means
+// that it stops its heartbeats.
 func (s *site) heal() {
 	for _, g := range s.groups {
 		g.endFaults()
@@ -116,7 +120,8 @@ func (s *site) heal() {
 	s.settle()
 }
 
-// healWithout heals all hosts but one, whatever the groups were doing.
+// healWithout repairs all hosts, and at once powers off h. It checks that the groups that don't need h still catch up
+// and become quiescent.
 func (s *site) healWithout(h *host) {
 	s.repair()
 	able := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
@@ -138,7 +143,8 @@ func (s *site) repair() {
 		h.volume.SetSpace(-1)
 		h.volume.Release()
 		for _, m := range h.members {
-			if m.bug = noBug; m.up() && m.levels.WantsTenure { // leader-only work would keep the group awake
+			// Clear any injected bug, and cancel leader-only work, which would keep the group from becoming quiescent.
+			if m.bug = noBug; m.up() && m.levels.WantsTenure {
 				m.levels.WantsTenure = false
 				m.arrived()
 			}
@@ -149,7 +155,8 @@ func (s *site) repair() {
 	}
 }
 
-// end wakes each group with a call, and compares the members' logs and states.
+// end runs the final checks on each group: it must serve a write and a read, and its members' logs and states must be
+// equal.
 func (s *site) end(finish func(*Cluster)) {
 	for _, g := range s.groups {
 		s.serves(g)

@@ -14,7 +14,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants of groups that share hosts. Package storage has the invariants of their shared log.
+// These constants name the invariants for groups that share machines; see docs/internals/INVARIANTS.md. The invariants
+// for their shared log are in package storage.
 const (
 	livenessProvesNothing = "I90 nothing rests on a beat"
 	noFalseSleep          = "I91 no sleep without a leader"
@@ -27,15 +28,16 @@ const (
 // noticeTimeouts is how many election timeouts a member may take to notice an event on another host.
 const noticeTimeouts = 12
 
-// noteAlone updates heardAt for a member that is a quorum by itself, and so needs no messages.
+// noteAlone treats a member that is a quorum by itself as having just heard from its group, because it needs no
+// messages to confirm a read or a lease.
 func (m *member) noteAlone() {
 	if checkers.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
 		m.heardAt = m.c.now
 	}
 }
 
-// checkConfirmed is I90 for reads: a read without a lease needs a message from the group after the read began. I6
-// checks commits more strictly.
+// checkConfirmed checks that a member serves a read without a lease only if it has received a message from its own
+// group since the read began. Heartbeats between hosts are not enough (invariant I90).
 func (m *member) checkConfirmed(o *op, lease bool) {
 	if m.host == nil || lease {
 		return
@@ -45,7 +47,8 @@ func (m *member) checkConfirmed(o *op, lease bool) {
 		"m%d of %s serves read %d, and has not heard its group since", m.Index, m.label, o.Serial)
 }
 
-// checkLease is I90 for leases: a lease must end within an election timeout of the group's last message.
+// checkLease checks that a member's lease ends within an election timeout of the last message from its own group.
+// Heartbeats between hosts must not extend it (invariant I90).
 func (m *member) checkLease() {
 	if m.noteAlone(); m.c.now-m.heardAt > m.c.swarm.Election {
 		m.c.check(!m.holdsLease(), livenessProvesNothing,
@@ -53,20 +56,20 @@ func (m *member) checkLease() {
 	}
 }
 
-// lastHeartbeat is the newest Host heartbeat of a peer.
+// lastHeartbeat is the newest process-level heartbeat that a host has received from another host.
 type lastHeartbeat struct {
 	message.HostHeartbeat
-	// goodUntil is the time until which the heartbeat forbids suspecting the peer. It is 0 if the peer is stalled, or
-	// does not hear this host.
+	// goodUntil is the time until which this host must consider the heartbeat's sender alive. It is 0 if the sender
+	// reported that it is stalled, or that it does not hear this host.
 	goodUntil time.Duration
-	// ghostUntil is the time until which the peer's heartbeats don't count, because a late heartbeat of its ended
-	// process has arrived. Run IDs have no order, so the late heartbeat may look like a restart until silence follows
-	// it.
+	// ghostUntil is the time until which the checker ignores the peer's heartbeats. It is set when a delayed heartbeat
+	// arrives from a process of the peer that has since exited. Heartbeats identify their process by a random
+	// number, so the receiver may briefly mistake the dead process for the peer's newest one.
 	ghostUntil time.Duration
 }
 
-// noteHeartbeat extends I34 to followers that rely on Host heartbeats: a heartbeat from the leader's Host counts as a
-// heartbeat from the leader.
+// noteHeartbeat records a process-level heartbeat from another host for the checkers. If a local follower relies on
+// such heartbeats from its leader's host, it counts as having heard the leader, and must not support an election.
 func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
@@ -87,7 +90,8 @@ func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	}
 }
 
-// noteLink exempts a follower from I34 if its leader no longer leads, or if their hosts don't hear each other.
+// noteLink tells the checkers that a follower may support an election despite recent heartbeats between the hosts. It
+// does so if the follower's leader no longer leads, or if the two hosts don't hear each other.
 func (m *member) noteLink() {
 	last, beats := m.host.heard[m.Status.Leader]
 	if beats && (m.c.now >= last.goodUntil || !m.followsLeader()) {
@@ -101,7 +105,8 @@ func (m *member) followsLeader() bool {
 	return l != nil && l.ID == m.Status.Leader && l.Status.Term == m.Status.Term
 }
 
-// watchSleepers checks I91 in every election timeout, under all faults.
+// watchSleepers checks, once per election timeout, that no member stays idle for long after its leader has stopped or
+// been replaced (invariant I91). That must hold under all faults.
 func (s *site) watchSleepers() {
 	for _, h := range s.hosts {
 		for _, m := range h.members {
@@ -126,13 +131,14 @@ func (m *member) followsStaleLeader() bool {
 	return m.up() && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
 }
 
-// idle reports whether no timer of the member would soon look for a leader or a quorum.
+// idle reports whether the member has no timer that would soon detect the loss of its leader or quorum.
 func (m *member) idle() bool {
 	return m.Status.Asleep || m.Status.LeaderLive ||
 		m.machine.Deadline()-m.clock() > noticeTimeouts*m.c.swarm.Election
 }
 
-// works reports whether a member of a healed site runs, and is not hit by an outage.
+// works reports whether the member is running and unaffected by the current injected outage. It assumes that random
+// faults have ended.
 func (m *member) works() bool { return m.up() && !m.out() }
 
 func (m *member) out() bool { return slices.Contains(m.host.s.out, m) }
@@ -154,8 +160,8 @@ func (s *site) able() []*Cluster {
 	})
 }
 
-// await runs until wrong returns "" for every group. It fails the invariant after the given number of election
-// timeouts.
+// await runs the simulation until the callback, which describes a group's problem, returns "" for every group. If that
+// takes more than the given number of election timeouts, it reports a violation of the named invariant.
 func (s *site) await(
 	invariant string, timeouts int, groups []*Cluster, wrong func(*Cluster) string,
 ) {
@@ -173,7 +179,8 @@ func (s *site) await(
 	}
 }
 
-// settle checks I92, I93 and I95 on all groups that are able to work, without making any client call.
+// settle checks that every group with a working quorum catches up, becomes quiescent, and reports its health correctly,
+// all without any client request (invariants I92, I93 and I95).
 func (s *site) settle() {
 	s.awaitSleep(s.able())
 	s.checkVerdicts()
@@ -204,16 +211,18 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// staysAwake describes a working member that is not fully asleep. Such a member is awake, or has sent a message in the
-// last two election timeouts, or has a timer although there is no outage. staysAwake returns "" if there is no such
-// member, or if the group has a member that can't sleep.
+// staysAwake returns the reason why group g is not yet quiescent, or "" if it is. Every healthy member must report
+// Status.Asleep, and must have been silent for two election timeouts. It must also have no timer set, except during an
+// outage. A group is exempt if one of its hosts does not support quiescence.
 func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
-	asked := slices.ContainsFunc(g.members, func(m *member) bool { // such a member has missed its removal, and keeps asking for votes
+	// A member on a host without quiescence may have missed its own removal. It keeps requesting votes, so the other
+	// members must be allowed to send replies.
+	asked := slices.ContainsFunc(g.members, func(m *member) bool {
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
 	for _, m := range s.working(g) {
@@ -228,7 +237,8 @@ func (s *site) staysAwake(g *Cluster) string {
 		}) {
 			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
 		}
-		yields := m == g.leader() && !g.bestLeads() // such a leader needs a timer to retry the transfer
+		// A leader that does not have the highest priority must keep a timer, to retry the leadership transfer.
+		yields := m == g.leader() && !g.bestLeads()
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())
 		}
@@ -236,8 +246,8 @@ func (s *site) staysAwake(g *Cluster) string {
 	return ""
 }
 
-// checkVerdicts is I95: without any client call, each leader's health verdict must come to blame exactly the members
-// that an outage has hit, and say correctly whether the group can commit.
+// checkVerdicts waits, without any client request, until the health reports are correct (invariant I95). Each leader
+// must list exactly the faulty members as unhealthy, and say correctly whether the group can commit.
 func (s *site) checkVerdicts() {
 	able := s.able()
 	s.await(sleepingVerdict, noticeTimeouts, s.groups, func(g *Cluster) string {
@@ -251,7 +261,8 @@ func (s *site) checkVerdicts() {
 	})
 }
 
-// misjudges reports whether a health verdict is wrong. The judge must be a working member of a group that can work.
+// misjudges reports whether the health report v, which the given member produced, is wrong. It assumes that this member
+// is healthy, and that its group has a working quorum.
 func misjudges(judge *member, v *health.Verdict) bool {
 	if !v.Leads {
 		return !v.Healthy(judge.ID)
@@ -261,20 +272,22 @@ func misjudges(judge *member, v *health.Verdict) bool {
 	})
 }
 
-// stores reports whether a quorum can store entries, which is possible even with a hung state machine.
+// stores reports whether a quorum of g can write entries to its logs. A member whose only fault is a hung state machine
+// still counts.
 func (s *site) stores(g *Cluster) bool {
 	return checkers.Quorum(g.history.Members(), func(id raft.PeerID) bool {
 		return g.member(id).works() || g.member(id).hung
 	})
 }
 
-// serves demands that working members of the group acknowledge a write, and serve a read.
+// serves checks that group g acknowledges a write and serves a read, each at a random healthy member.
 func (s *site) serves(g *Cluster) {
 	working, deadline := s.working(g), s.now+3*noticeTimeouts*s.election
 	calls := []func(*member) *op{
 		g.writeOne, func(m *member) *op { return g.readIn(g.drawMode(s.draw), nil, m, 0) },
 	}
-	if s.draw.Chance(0.5) { // either call may be the one that wakes the group
+	// Randomize the order, to test that both a read and a write can wake a quiescent group.
+	if s.draw.Chance(0.5) {
 		slices.Reverse(calls)
 	}
 	for _, call := range calls {
@@ -284,7 +297,8 @@ func (s *site) serves(g *Cluster) {
 	}
 }
 
-// compares demands that a sleeping group compares its states when any member asks for that.
+// compares asks a random member of a quiescent group to verify that all replicas have the same state. The verification
+// must finish, and find no difference.
 func (s *site) compares(g *Cluster) {
 	working, after := s.working(g), g.history.Commit()
 	m := working[s.draw.Pick(len(working))]
@@ -302,8 +316,8 @@ func (s *site) compares(g *Cluster) {
 	s.settle()
 }
 
-// unanswered describes an operation without an answer, or returns "". Even a removed member must answer, once it
-// loses its leader.
+// unanswered returns a description of the first client operation in g that has no answer yet, or "" if there is none.
+// Operations at removed members count too: such a member must answer once it has lost its leader.
 func unanswered(g *Cluster) string {
 	for _, o := range g.ops {
 		if o.Fate == checkers.Open {
@@ -324,8 +338,9 @@ func (s *site) terms() []raft.Term {
 	return terms
 }
 
-// checkSpared is I94: a failure in one group causes no election in another. It exempts groups whose highest priority
-// did not lead before, because they may transfer leadership at any time.
+// checkSpared checks that a failure in one group has caused no election in any other group (invariant I94). It checks
+// only the groups in bestLed, which were led by their highest-priority voter. The others may transfer leadership at any
+// time.
 func (s *site) checkSpared(before []raft.Term, bestLed []*Cluster, failed *Cluster) {
 	for i, term := range s.terms() {
 		g := s.groups[i]

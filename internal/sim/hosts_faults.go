@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// scheduleFault schedules the next of the faults that only hosts have.
+// scheduleFault repeatedly injects a random fault that is specific to machines with several groups, such as one
+// member's panic or a full shared log. gap is the mean time between faults.
 func (s *site) scheduleFault(gap time.Duration) {
 	s.first().after(s.draw.Wait(gap), func() {
 		g, e := s.groups[s.draw.Pick(len(s.groups))], drawEpisode(s.draw, 40*s.election)
@@ -43,7 +44,7 @@ func (s *site) scheduleFault(gap time.Duration) {
 	})
 }
 
-// mendAfter ends a fault later, unless the process has ended or the site has healed by then.
+// mendAfter calls mend after d to end a fault, unless the host has crashed or all faults have been ended by then.
 func (h *host) mendAfter(d time.Duration, mend func()) {
 	h.after(d, func() {
 		if h.s.first().firing {
@@ -52,7 +53,7 @@ func (h *host) mendAfter(d time.Duration, mend func()) {
 	})
 }
 
-// stick stops the shard, as a blocking logger would.
+// stick blocks the event loop that the host's members share, as a call to a blocking logger would.
 func (h *host) stick() {
 	h.note("shard is stuck")
 	h.stuck = true
@@ -97,13 +98,15 @@ func (m *member) forget() {
 	m.disk.Replace(raft.Configuration{})
 }
 
-// outage is a lasting fault of one member or its host. It hits a site that is asleep and has no other fault.
+// outage is a persistent fault of one member or its host. It is injected while all groups are idle and there is no
+// other fault.
 type outage struct {
 	name  string
 	begin func(m *member)
 	// local is set if the outage affects only the member, not its host.
 	local bool
-	// latent is set if only work reveals the outage. Each group is then given a command, and need not go to sleep.
+	// latent is set if an idle group can't detect the outage, as with a hung disk. The simulator then sends each group
+	// a write, and does not require the groups to become quiescent.
 	latent bool
 }
 

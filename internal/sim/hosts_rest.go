@@ -13,8 +13,8 @@ const staysInformed = "I99 a resting leader stays informed"
 // informedWithin is the number of election timeouts within which a leader must learn a follower's applied index.
 const informedWithin = 3
 
-// drawPause returns a random pause between two writes. The pause is long enough for the leader to defer heartbeat
-// rounds, but hardly ever long enough for the group to sleep.
+// drawPause returns a random pause between two writes. At this low write rate the leader postpones its heartbeats, but
+// the group is rarely idle for long enough to stop them altogether.
 func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
 
 // trickle makes a group write one command at a time, for as long as its clients run.
@@ -28,7 +28,8 @@ func (s *site) trickle(g *Cluster) {
 	g.after(s.drawPause(), func() { s.trickle(g) })
 }
 
-// defersRound reports whether a member is an awake leader with no heartbeat round due within an election timeout.
+// defersRound reports whether m is a leader that has postponed its next heartbeats by more than an election timeout,
+// but has not stopped them altogether.
 func (m *member) defersRound() bool {
 	return m.machine != nil && m.Status.Role == core.Leader && !m.Status.Asleep &&
 		m.machine.Deadline()-m.clock() > m.host.s.election
@@ -41,13 +42,14 @@ type application struct {
 	index raft.Index
 }
 
-// checkSparseWrites writes single commands to a group without faults, and checks I99 meanwhile. Afterwards the leader
-// is usually deferring its heartbeat rounds.
+// checkSparseWrites sends spaced-out writes to a healthy group, which usually makes the leader postpone its heartbeats.
+// It checks that the leader still learns its followers' applied indexes in time (invariant I99).
 func (s *site) checkSparseWrites(g *Cluster, writes int) {
 	var applied []application
 	for range writes {
 		l := g.leader()
-		if l == nil { // leadership is moving to a higher priority
+		// The group may briefly have no leader during a transfer to a voter of higher priority.
+		if l == nil {
 			return
 		}
 		for _, m := range s.working(g) {
@@ -61,7 +63,8 @@ func (s *site) checkSparseWrites(g *Cluster, writes int) {
 	}
 }
 
-// checkInformed demands that a leader knows what its followers had applied a while ago.
+// checkInformed checks that leader m's view of each follower's applied index is at most a few election timeouts out of
+// date. The argument holds samples of the true applied indexes.
 func (m *member) checkInformed(applied []application) {
 	f := m.machine.Facts()
 	limit := informedWithin*f.ElectionTimeout + 4*m.c.roundTime()

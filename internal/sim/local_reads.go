@@ -14,7 +14,8 @@ type mode struct {
 	maxStale time.Duration
 }
 
-// drawMode draws how a client reads next. It takes the same number of draws each time.
+// drawMode randomly chooses how a client's next read is served: by read index, by lease, or with bounded staleness. It
+// always consumes three random numbers, so that the choice does not affect later ones.
 func (c *Cluster) drawMode(draw *swarm.Stream) mode {
 	l := &c.swarm.Leases
 	local, lease, stale := draw.Chance(l.Local), draw.Chance(0.6), draw.Unit()
@@ -44,7 +45,8 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	m.reader(func() {
 		slow, wait := m.leaseDraw.Chance(0.2), m.leaseDraw.Wait(c.swarm.Heartbeat)
 		at, now, wall := c.now, m.clock(), m.wallClock()
-		if slow { // the goroutine is preempted once it has read the clocks
+		// Simulate a reader that is preempted between reading the clocks and using those readings.
+		if slow {
 			m.after(wait, func() { m.readLocally(by, o, at, now, wall) })
 			return
 		}
@@ -53,7 +55,9 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	return o
 }
 
-// readLocally continues a read that sampled the member's clocks, now and wall, at virtual time at.
+// readLocally serves a read from the member's own state if its lease or the staleness limit allows that, and otherwise
+// asks the leader. The last three arguments are the virtual time, the monotonic clock and the wall clock, all sampled
+// when the read began.
 func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Time) {
 	n := &m.c.report.Leases
 	i, ok := m.machine.Readable.Lease(now, wall)
@@ -85,8 +89,8 @@ func (m *member) askLeader(o *op, by mode) {
 	})
 }
 
-// awaitLocalReads waits until reads need no messages: the leader holds a lease if it requests one, and every member
-// knows how fresh its state is.
+// awaitLocalReads waits until reads can be served without messages. The leader must hold a lease if it is configured to
+// use one, and every member must be able to serve a read that allows one election timeout of staleness.
 func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	if !c.swarm.Leases.On {
 		return
@@ -107,15 +111,16 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 }
 
-// atMost returns the longest real time that may have passed while the member's clock advanced by d. The wall clock may
-// deviate from the monotonic clock by a tolerance in either direction. So a suspension of up to twice that tolerance
-// may go unnoticed.
+// atMost returns the longest real time that may have passed while the member's clock advanced by d. That includes an
+// undetected suspension of the machine. A member detects suspensions by comparing its wall clock with its monotonic
+// clock, so it can miss one of up to twice the tolerance of that comparison.
 func (m *member) atMost(d time.Duration) time.Duration {
 	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }
 
-// reader runs f as a user's goroutine would, outside the member's loop. After a pause f may run before the loop does,
-// and then sees the old published state with clocks that have moved on.
+// reader runs f as an application goroutine would, outside the member's event loop. If the process is paused, f runs
+// when it resumes, possibly before the event loop does. f then sees the lease from before the pause, although the
+// clocks have advanced.
 func (m *member) reader(f func()) {
 	if m.paused {
 		m.readers = append(m.readers, f)
@@ -124,7 +129,8 @@ func (m *member) reader(f func()) {
 	f()
 }
 
-// readAwake runs when a member resumes. It starts a new read, and runs the reads that began during the pause.
+// readAwake runs the reads that were issued while the member was paused. It also starts a new read, to test that a
+// member that resumes does not use an expired lease.
 func (m *member) readAwake() {
 	came := m.readers
 	m.readers = nil
@@ -136,7 +142,7 @@ func (m *member) readAwake() {
 	}
 }
 
-// holdsLease reports whether a reader of this member would find a lease now.
+// holdsLease reports whether the member has a valid leader lease now, according to its own clocks.
 func (m *member) holdsLease() bool {
 	if !m.up() {
 		return false

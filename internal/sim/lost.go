@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loseDisk replaces a member's data directory with an empty one, or with an older copy. The member may be restarted
-// with the group's initial voters, like a process with its old options. A majority never loses its data, because no
-// protocol survives that.
+// loseDisk replaces a random member's data directory with an empty one, or with an older copy. The member sometimes
+// restarts with its original bootstrap peer list, as if nobody had updated its options. loseDisk never destroys the
+// data of a majority, because no protocol survives that.
 func (c *Cluster) loseDisk(e *episode) {
 	m := c.pickMember(e)
 	if m.host != nil {
@@ -33,13 +33,14 @@ func (c *Cluster) loseDisk(e *episode) {
 	first := c.first
 	switch lives := c.history.Commit() > 1; {
 	case m.Index >= c.swarm.Members || lives && (e.sides[0] < 0.3 || c.swarm.Members == 1):
-		// A member that bootstrapped the group alone must not get the same options again, or it would bootstrap
-		// another group.
+		// Restart without a bootstrap peer list. That is required if the member was the only initial voter, because it
+		// would otherwise bootstrap a second group.
 		first = raft.Configuration{}
 	case lives && e.sides[0] < 0.6:
 		first = c.firstConfiguration() // the initial voters at their current addresses
 	}
-	if first.IsWitness(m.ID) != m.Witness { // the member would refuse such options
+	// Drop the peer list if it is wrong about whether m is a witness, because m would refuse to start with it.
+	if first.IsWitness(m.ID) != m.Witness {
 		first = raft.Configuration{}
 	}
 	m.loseDisk(first, e)
@@ -59,8 +60,9 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved does what docs/ASSUMPTIONS.md requires after a downgrade to a release without life IDs. It erases or
-// stops the removed members that still have a life ID.
+// emptyRemoved wipes or stops the removed members that still store the group's life ID, the random ID that tells groups
+// of the same name apart. docs/ASSUMPTIONS.md requires operators to do that after a downgrade to a release without life
+// IDs.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
 	if l == nil || c.history.Members().Life != 0 {
@@ -96,7 +98,8 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 		return false
 	}
 	for _, x := range c.members {
-		for _, voters := range x.Asked() { // these voters may take effect soon
+		// Also check the voters of each requested membership change, because the change may take effect soon.
+		for _, voters := range x.Asked() {
 			if h.Excuse(checkers.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
 			}
@@ -105,7 +108,8 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 	return c.areQuorum(func(x *member) bool { return x != m && x.undamaged() })
 }
 
-// isNew reports whether the first leader has yet to commit the incarnations that count.
+// isNew reports whether the group has yet to commit its first leader's entry, which records the IDs of the voters' data
+// directories. Until then the group can't detect a lost disk.
 func (c *Cluster) isNew() bool {
 	return c.history.Excuse(checkers.EarlyLoss, c.history.Commit() < 2)
 }
@@ -114,8 +118,8 @@ func (m *member) undamaged() bool {
 	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
-// majorityKeepsDirectories reports whether a majority of the voters still has the incarnation that the leader last
-// saw. It does not count the member in the parameter without, which is about to lose its data.
+// majorityKeepsDirectories reports whether a majority of the voters still has the data directory that the leader last
+// saw them use. The last argument is a member that is about to lose its data, and does not count.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
 	return checkers.Majority(voters, func(id raft.PeerID) bool {
@@ -129,8 +133,8 @@ func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	})
 }
 
-// allVotersListed reports whether every voter's vote counts, so that all voters that lost their data have caught up
-// and have their new incarnation recorded.
+// allVotersListed reports whether the leader's configuration is committed, and records the current data directory of
+// every remaining voter. If so, all voters that lost their data have caught up and can vote again.
 func (c *Cluster) allVotersListed() bool {
 	l := c.leader()
 	if l == nil || l.Status.Configuration.Index > l.Status.Committed {
@@ -145,7 +149,7 @@ func (c *Cluster) allVotersListed() bool {
 	return true
 }
 
-// countLosses counts voters whose loss was noticed.
+// countLosses updates the run's statistics if m, as leader, has just noticed that a voter has lost its data.
 func (m *member) countLosses(before *core.Status) {
 	if m.Status.Role == core.Leader && len(m.Status.NoVote) > len(before.NoVote) {
 		m.c.report.Membership.LossesNoticed++

@@ -8,11 +8,12 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
 )
 
-// mistakes is a further phase of a seed, with a new group whose operator makes mistakes. Virtual time restarts at 0,
-// so that the phase behaves the same with and without the earlier phases.
+// mistakes runs the phase of the simulation in which an operator makes mistakes, such as wiping disks, on a new group.
+// Virtual time restarts at 0, so that the phase behaves the same when it is run alone.
 func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
 
-// operate runs play, an operator's scenario with its own group, on a fresh timeline.
+// operate runs a scenario of package mistakes, which creates its own Raft group. The scenario starts at virtual time 0,
+// with an empty event queue.
 func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	before := c.now
 	c.queue, c.now = eventQueue{}, 0
@@ -41,8 +42,8 @@ func (c *Cluster) mixesReleases() bool {
 	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
 }
 
-// labels returns the labels of a member that starts now. In one seed of eight they change with each start, so that
-// metadata configurations are mixed in with all other entries.
+// labels returns the labels with which the member starts. In one run of eight they differ at each restart. The leader
+// records labels in configuration entries, so this tests such entries amid all other traffic.
 func (m *member) labels() map[string]string {
 	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil

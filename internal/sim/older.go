@@ -11,7 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// olderCopy is a copy of a member's data directory, and the log that it contains.
+// olderCopy is a saved copy of a member's data directory, with which the simulator can later roll the member back. It
+// includes the checkers' view of the log at that time.
 type olderCopy struct {
 	files   *vfs.Mem
 	content checkers.Shadow
@@ -30,9 +31,10 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 	c.history.PutBack(m.Member, older.content)
 }
 
-// forgetful is a member that runs on an older copy of its data directory. Until it has a new incarnation, it exchanges
-// messages only with a leader that knows which entries the member has lost, and only in that leader's term. Other
-// members could not detect the rollback; see the known limits in docs/internals/decisions/0010-incarnations.md.
+// forgetful describes a member whose data directory was rolled back to an older copy. Only the leader that received its
+// lost acknowledgements can detect the rollback. So the simulator lets the member talk only to that leader, in that
+// term, until the member has learned of the rollback. See the known limits in
+// docs/internals/decisions/0010-incarnations.md.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term
@@ -40,9 +42,9 @@ type forgetful struct {
 	newest *olderCopy
 }
 
-// putBackLater copies the directory of a member, and puts the copy back after a while. It does so only if a leader then
-// knows that the member has acknowledged entries that the copy lacks. Damaged directories are not copied, because a
-// copy does not record its damage.
+// putBackLater copies a member's data directory, and later rolls the member back to that copy. It skips the rollback
+// unless a leader can detect it, because the member has acknowledged entries that the copy lacks. It also skips members
+// with corrupted snapshots, because the simulator does not track corruption in copies.
 func (c *Cluster) putBackLater(m *member, e *episode) {
 	if !m.up() || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
@@ -62,8 +64,8 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	})
 }
 
-// remembersMoreOf reports whether this leader knows that a member has acknowledged more than the older copy contains,
-// and has a quorum without that member.
+// remembersMoreOf reports whether leader m would detect and survive a rollback of the given member to an older log. The
+// member's match index must be beyond the end of that log, and m must have a quorum without the member.
 func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 	conf := &m.Status.Configuration
 	return checkers.Listed(conf, of.ID) == older.Hard.Incarnation &&
@@ -73,7 +75,8 @@ func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 		})
 }
 
-// reaches reports whether a message may be delivered. It restricts the messages to and from c.forgetful.
+// reaches reports whether msg may be delivered. A member whose disk was rolled back may exchange messages only with the
+// leader that can detect the rollback. All other members are unrestricted.
 func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	f := c.forgetful
 	if f == nil || to != f.m && msg.From != f.m.ID {
@@ -91,7 +94,8 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	return !c.history.Excuse(checkers.UnnoticedRollback, !notices)
 }
 
-// endForgetting restores the newest data directory of a rolled-back member that has no new incarnation yet.
+// endForgetting undoes the rollback of a member's data directory to an older copy, unless the member has already
+// learned of that rollback.
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Protocol creates the translator between a member and its links, once for each start. The translator speaks the
-// protocol of another Raft library ([transport.Foreign]). All members of the run then have one, so the seeds test the
+// Protocol creates a translator that converts a member's messages to and from the wire protocol of another Raft library
+// ([transport.Foreign]). It is called each time a member starts. All members use a translator, so the run tests the
 // core with only the messages and fields that the other protocol can carry.
 type Protocol func(Wire) Translator
 
@@ -46,7 +46,9 @@ func (m *member) deliver(msg raft.Message) {
 		return
 	}
 	from := m.c.member(msg.From)
-	if from.hostile != nil && !from.hostile.mayForge(&msg) { // the receiver's state may have changed since the message was sent
+	// Drop a forged message that the receiver is not expected to withstand. The sender has checked that too, but the
+	// receiver's state may have changed since.
+	if from.hostile != nil && !from.hostile.mayForge(&msg) {
 		return
 	}
 	what, nums := record.Describe(&msg, from.Index)
@@ -56,7 +58,9 @@ func (m *member) deliver(msg raft.Message) {
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	if from.hostile != nil {
-		m.feed() // feed now, while the result of mayForge still holds
+		// Process a forged message at once. mayForge allowed it only for the member's current state, which could change
+		// while the message is queued.
+		m.feed()
 	}
 	m.arrived()
 }

@@ -7,16 +7,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The simulator takes members away only as far as the library's guarantee allows. The guarantee is that a majority of
-// the committed voters elects a leader, if those voters have their data and reach each other. It holds even if a voter
-// has missed membership changes, so an outdated configuration is no reason to spare a member.
+// The functions in this file decide which members the simulator may disable while still expecting the group to work.
+// The library guarantees a leader if a majority of the voters in the committed configuration have their data and can
+// reach each other. That holds even if some of those voters have missed membership changes.
 
-// suffice reports whether the group must work with only the members for which left is true.
+// suffice reports whether the members that satisfy the predicate are enough to keep the group available: they form a
+// quorum, and one of them may lead.
 func (c *Cluster) suffice(left func(*member) bool) bool {
 	return c.areQuorum(left) && !c.history.Excuse(checkers.NobodyMayLead, !c.canLead(left))
 }
 
-// areQuorum reports whether the members for which left is true are a quorum of every configuration that matters.
+// areQuorum reports whether the members that satisfy the predicate form a quorum of the committed configuration, and of
+// every configuration that may still be committed. With StrictMembership they must also form a quorum of every
+// configuration that any member uses.
 func (c *Cluster) areQuorum(left func(*member) bool) bool {
 	h := c.history
 	lacking := func(k *raft.Configuration) bool { return !c.isQuorum(k, left) }
@@ -27,22 +30,23 @@ func (c *Cluster) areQuorum(left func(*member) bool) bool {
 
 func (c *Cluster) strict() bool { return c.swarm.Limits.StrictMembership }
 
-// isQuorum reports whether the members that are left are a quorum of k, also once k is no longer
-// joint.
+// isQuorum reports whether the members that satisfy the predicate form a quorum of configuration k. If k is joint, they
+// must also be a quorum of the configuration that follows it.
 func (c *Cluster) isQuorum(k *raft.Configuration, left func(*member) bool) bool {
 	counts := func(id raft.PeerID) bool { return c.counts(k, id, left) }
 	return checkers.Quorum(k, counts) && checkers.Majority(k.Voters, counts)
 }
 
-// counts reports whether left is true for a voter, and the voter has the incarnation that k records.
+// counts reports whether a voter satisfies the predicate, and still has the data directory that configuration k records
+// for it.
 func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*member) bool) bool {
 	m := c.member(id)
 	return left(m) && !m.gone && (c.forgetful == nil || m != c.forgetful.m) &&
 		(!k.Founded() || checkers.Same(m.Durable.Hard.Incarnation, checkers.Listed(k, id)))
 }
 
-// canLead reports whether one of the members that are left may lead, whichever configuration comes
-// into force.
+// canLead reports whether the members that satisfy the predicate include an electable voter. That must hold in the
+// committed configuration, and in every configuration that may still be committed.
 func (c *Cluster) canLead(left func(*member) bool) bool {
 	for _, k := range append(c.upcoming(), c.history.Members()) {
 		if len(k.Voters) > 0 && !slices.ContainsFunc(k.Voters, func(p raft.Peer) bool {
@@ -73,19 +77,20 @@ func (c *Cluster) configurationsInUse() (list []*raft.Configuration) {
 	return slices.DeleteFunc(list, func(k *raft.Configuration) bool { return len(k.Voters) == 0 })
 }
 
-// hasState reports whether a member has its state, or is sure to have it after its start.
+// hasState reports whether the member's state machine is intact. It returns false if a damaged snapshot has cost the
+// member its state, or may do so at its next start.
 func (m *member) hasState() bool {
 	lacks := m.up() && m.Status.LacksState || !m.up() && m.snapshots.Damaged()
 	return !m.c.history.Excuse(checkers.DamagedState, lacks)
 }
 
-// worksWithout reports whether the group must work without the member, if no other one fails.
+// worksWithout reports whether the other members are enough to keep the group available if the given member fails.
 func (c *Cluster) worksWithout(gone *member) bool {
 	return c.suffice(func(m *member) bool { return m != gone && m.hasState() })
 }
 
-// retire switches off the removed machines, if the seed has Membership.Retires set. Running machines would tell lagging
-// members who the voters are.
+// retire permanently stops the machines that were removed from the group, if Membership.Retires is set. That makes
+// recovery harder, because lagging members can no longer ask those machines for the current voters.
 func (c *Cluster) retire() {
 	if !c.swarm.Membership.Retires || c.history.Excuse(checkers.StrictMembers, c.strict()) {
 		return

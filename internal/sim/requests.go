@@ -15,17 +15,19 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// admin handles a member's admin requests until it stops. It runs a client for each call of the member's users, and
-// passes requests to the member's server.
+// admin simulates both ends of a member's admin API, for membership changes and leadership transfers. It runs an
+// AdminClient for each call by a local user, and passes incoming requests to the member. It lasts until the member
+// stops.
 type admin struct {
 	m *member // nil while the member is down
-	// ids maps the server's request numbers, minus 1, to the history's IDs.
+	// ids[n-1] is the checkers' ID for the admin request that the member has numbered n.
 	ids []uint64
 	// calls holds the users' calls that have not returned yet.
 	calls []*call
 }
 
-// call is a call of a user, with the client that asks the leader.
+// call is a user's ChangePeers or TransferLeadership call in progress, with the AdminClient that forwards it to the
+// leader.
 type call struct {
 	*checkers.Call
 	m      *member
@@ -44,10 +46,12 @@ func (c *Cluster) anyWithLeader(u float64) *member {
 	return c.members[first]
 }
 
-// callIDs is how many request IDs are reserved for each call.
+// callIDs is how many request IDs are reserved for each admin call of a user, which may send several requests. Dividing
+// a request ID by callIDs gives the call's number.
 const callIDs = 1 << 20
 
-// userCalls simulates a user who calls ChangePeers or TransferLeadership on the member, and gives up after patience.
+// userCalls simulates a user who calls ChangePeers or TransferLeadership on the member. The patience argument is the
+// call's timeout.
 func (m *member) userCalls(w *checkers.Call, ifIndex raft.Index, patience time.Duration) *call {
 	x := m.newCall(w, ifIndex, patience)
 	m.after(0, x.run)
@@ -75,7 +79,8 @@ func (x *call) giveUp() {
 	x.run()
 }
 
-// run carries out the client's steps until the client has to wait.
+// run performs the actions that the call's AdminClient asks for, such as sending the request to the leader, until the
+// client is done or has to wait.
 func (x *call) run() {
 	m, life := x.m, x.m.Life
 	for m.Life == life {
@@ -104,7 +109,7 @@ func (x *call) run() {
 	}
 }
 
-// arm wakes the client at its deadline.
+// arm sets a timer that calls x.run at the AdminClient's next deadline.
 func (x *call) arm() {
 	at, ok := x.client.Deadline()
 	if at = max(x.m.virtual(at), x.m.c.now); !ok || at == x.timer {
@@ -137,7 +142,8 @@ func (x *call) send(a decide.AdminAttempt) {
 	there, back := c.links[m.Index*n+to.Index], c.links[to.Index*n+m.Index]
 	there.send(a.Bytes, fetches, func(request []byte) {
 		if arrived || !c.firing {
-			return // a cluster that has healed gets no late requests
+			// Drop duplicates, and delayed requests that arrive after the faults have ended.
+			return
 		}
 		arrived = true
 		to.after(0, func() {
@@ -183,21 +189,21 @@ func (x *call) count(n *record.Membership, r *decide.AdminReply) {
 	}
 }
 
-// leaderChanged lets the clients look for the leader again.
+// leaderChanged wakes the member's pending admin calls, so that they can retry at the new leader.
 func (a *admin) leaderChanged() {
 	for _, x := range a.calls {
 		a.m.after(0, x.run)
 	}
 }
 
-// giveUp ends all calls, because the cluster heals.
+// giveUp cancels the member's pending admin calls. The simulator calls it when the faults end.
 func (a *admin) giveUp() {
 	for _, x := range a.calls {
 		a.m.after(0, x.giveUp)
 	}
 }
 
-// replier delivers the reply to a request as an event of its own.
+// replier passes the reply to an admin request to a callback. It does so asynchronously, in a separate simulator event.
 type replier struct {
 	m     *member
 	reply func(r decide.AdminReply)
@@ -206,7 +212,8 @@ type replier struct {
 // AdminReplied implements member.AdminCaller.
 func (p replier) AdminReplied(r decide.AdminReply) { p.m.after(0, func() { p.reply(r) }) }
 
-// receive gives the server a request, unless the group would not survive the change now.
+// receive passes an admin request to the member. It rejects a membership change that the group would not survive,
+// because too many of the new voters have lost their logs.
 func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) {
 	a.m.feed()
 	if !a.m.c.survivesChange(a.m, r.Edits) {
@@ -216,14 +223,16 @@ func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) 
 	a.give(decide.AdminInput{Request: r, Caller: replier{a.m, reply}})
 }
 
-// give feeds an admin input to the member at once, while the checks made on the request still hold.
+// give makes the member process an admin request at once. If the request were queued, the state against which the
+// simulator has validated it could change.
 func (a *admin) give(in decide.AdminInput) {
 	a.m.in.Admin = append(a.m.in.Admin, in)
 	a.m.feed()
 	a.m.arrived()
 }
 
-// serve answers a request of another member. A transport refuses a request that was damaged.
+// serve answers an admin request from another member. It drops a corrupted request, which a real transport would
+// reject.
 func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte)) {
 	m := a.m
 	r, err := decide.DecodeAdminRequest(request)
@@ -233,7 +242,9 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	r.From = from
 	var reply func(x decide.AdminReply)
 	reply = func(x decide.AdminReply) {
-		m.feed() // a queued message may change the voters
+		// Process queued messages before checking that the sender is a voter, because they may change the
+		// configuration.
+		m.feed()
 		if conf := m.machine.Status().Configuration; x.Unauthorized && conf.IsVoter(from) {
 			r.Allowed = true
 			m.admin.receive(r, reply)
@@ -248,11 +259,12 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
-// rawID marks the ID of a request that bypasses the client. The other bits are the request's ID in the history.
+// rawID is a flag bit in the ID of an admin request that the simulator submits directly, without an AdminClient. The
+// other bits are the checkers' ID for the request.
 const rawID = 1 << 63
 
-// askRaw adds a request to the inputs without a client, so the member also gets requests that a
-// client would never send. The checkers see the core's decision.
+// askRaw queues an admin request directly at the member, to test requests that an AdminClient would never send. The
+// reply is discarded, but the checkers still see the result.
 func (a *admin) askRaw(w *checkers.Request, r decide.AdminRequest) {
 	r.ID = rawID | w.ID
 	a.m.in.Admin = append(a.m.in.Admin, decide.AdminInput{Request: r, Caller: nobody{}})
@@ -268,8 +280,8 @@ type nobody struct{}
 // AdminReplied implements member.AdminCaller.
 func (nobody) AdminReplied(decide.AdminReply) {}
 
-// accepted records a task of the server in the history. It renumbers the task, so that the core sees the history's
-// ID.
+// accepted records an admin request for the checkers just before the member passes it to the Raft core. It replaces the
+// request's number with the checkers' ID, so that they can match the core's result to the request.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
@@ -279,7 +291,9 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 		return t
 	}
 	if t.Withdrawn != nil {
-		m.inputs++ // the server may withdraw a request in any turn
+		// Count the withdrawal of the request as a separate input, because it can happen while the member handles any
+		// other input.
+		m.inputs++
 		t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
 		m.note("withdraw", t.Number)
 		return t
@@ -297,7 +311,8 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	return t
 }
 
-// decided passes the core's results to the checkers. It then renumbers them, so that the server sees its own numbers.
+// decided passes the results of membership changes and leadership transfers to the checkers. The results carry the
+// checkers' request IDs, so it then converts those back to the member's own request numbers.
 func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
 	for i := range changes {
 		a.m.onChanged(&changes[i])
@@ -309,5 +324,5 @@ func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []cor
 	}
 }
 
-// number returns the server's number of a request.
+// number converts the checkers' ID for an admin request to the member's own number for it.
 func (a *admin) number(id uint64) uint64 { return uint64(slices.Index(a.ids, id) + 1) }

@@ -14,38 +14,42 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// restore is one restore of a backup into the running group. It is driven by the production state machine,
-// member.Restore.
+// restore simulates one attempt to restore a backup into the running group. The production type member.Restore decides
+// which chunks of the backup to propose.
 type restore struct {
 	c *Cluster
 	m *member
-	// life is the member's Life when the restore began. The restore ends if the member stops.
+	// life is the member's restart counter, m.Life, when the restore began. If the counter changes, the member has
+	// stopped, and the restore ends.
 	life    uint64
 	id      uint64
 	backup  []byte
 	sum     uint32
 	machine *decide.Restore
-	// lastAt is when the last chunk was first sent, and ackedAt is when it was acknowledged, or 0.
+	// lastAt is when the backup's final chunk was first proposed, and ackedAt is when it was acknowledged. Each is 0
+	// until then.
 	lastAt  time.Duration
 	ackedAt time.Duration
 
-	// interrupted makes the member fail during the trial restore.
+	// interrupted makes the member fail while it test-loads the backup, before the backup is sent to the group.
 	interrupted bool
 }
 
-// chunk is one proposal of a restore.
+// chunk is a piece of a backup that is proposed as one log entry while the backup is restored.
 type chunk struct {
-	r      *restore
-	body   message.RestoreChunk
-	at     raft.LogID
-	value  any
-	result error // the value, if it is an error
+	r     *restore
+	body  message.RestoreChunk
+	at    raft.LogID
+	value any
+	// result is the error that applying the chunk returned, or nil.
+	result error
 }
 
-// maxChunks bounds the backups that are restored.
+// maxChunks is the size, in log entries, of the largest backup that the simulator restores.
 const maxChunks = 60
 
-// maxAhead limits how many entries a backup may claim to be ahead of the log.
+// maxAhead limits how far beyond the member's applied index the simulator sets a backup's last index, when it imitates
+// a backup from a group with a longer log.
 const maxAhead = 256
 
 // restoreOld takes a backup now, and has some member restore it later.
@@ -66,8 +70,8 @@ func (c *Cluster) restoreOld(e *episode) {
 	})
 }
 
-// backup prepares a restore of a member's newest snapshot. It returns nil if there is none, or if
-// it is too large.
+// backup exports m's newest snapshot as a backup, and returns a restore operation for it that has not begun yet. It
+// returns nil if m has no snapshot, or if the snapshot is too large.
 func (c *Cluster) backup(m *member, e *episode) *restore {
 	if !m.up() {
 		return nil
@@ -110,7 +114,8 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	return r
 }
 
-// skipTrial skips the trial restore, as older releases do, by reporting success without involving the group.
+// skipTrial skips the test load of the backup that normally precedes a restore, by pretending that the test succeeded.
+// This imitates older releases, which have no such test.
 func (r *restore) skipTrial() {
 	for range 2 {
 		p, _ := r.machine.Next(r.c.now)
@@ -128,7 +133,8 @@ func (r *restore) begin(m *member) {
 	r.send()
 }
 
-// try runs a trial restore, if this member has requested it.
+// try test-loads a backup before it is restored on all members. It returns nil unless m is the member that started the
+// restore.
 func (m *member) try(t apply.Trial) *apply.Verdict {
 	for _, r := range m.c.restores {
 		if r.m != m || r.life != m.Life || r.machine.TrialID() != t.ID {
@@ -143,8 +149,8 @@ func (m *member) try(t apply.Trial) *apply.Verdict {
 	return nil
 }
 
-// formats is the size of a backup's header, which names its formats. The header is never damaged, because a member
-// fails on a format that it does not know.
+// formats is the size of a backup's header, which holds its format versions. The simulator never corrupts these bytes,
+// because an unknown format would stop the member.
 const formats = 24
 
 // summarize computes the backup's checksum. If bad is set, it flips one bit of the backup, either before or after
@@ -160,7 +166,8 @@ func (r *restore) summarize(bad bool, e *episode) {
 	}
 }
 
-// send proposes the chunks that may be in flight now, and schedules itself for the restore's next deadline.
+// send proposes as many chunks of the backup as flow control allows, and schedules itself to run again at the restore's
+// next deadline.
 func (r *restore) send() {
 	if r.m.Life != r.life || !r.c.firing {
 		r.machine.End(errCrashed)
@@ -196,11 +203,12 @@ func (k *chunk) applied(at raft.LogID, value any) {
 	k.result, _ = value.(error)
 }
 
-// settled reports the outcome of a chunk to the restore.
+// settled handles the outcome of proposing one chunk of a backup, and continues the restore.
 func (k *chunk) settled(f checkers.Fate) {
 	r := k.r
 	if r == nil {
-		return // this chunk aborts a restore
+		// The proposal was a request to abort a restore, and nobody waits for its outcome.
+		return
 	}
 	var err error
 	switch f {
@@ -226,14 +234,15 @@ func (k *chunk) settled(f checkers.Fate) {
 	}
 }
 
-// report passes the restore's outcome to the checkers, once the restore is over.
+// report tells the checkers whether the backup was restored. It does nothing while the restore is in progress.
 func (r *restore) report() {
 	if outcome, _, over := r.machine.Outcome(); over {
 		r.c.history.RestoreEnded(r.id, outcome)
 	}
 }
 
-// end aborts the restore. Unless announce is set, the group must find that out by itself.
+// end stops restoring the backup. If announce is set, it proposes an entry that aborts the restore on all members.
+// Otherwise the members must detect that the restore was abandoned.
 func (r *restore) end(announce bool) {
 	if _, _, over := r.machine.Outcome(); !over && r.m.Life == r.life && announce && r.c.firing {
 		r.m.abandon(r.machine.Pending())
@@ -250,7 +259,7 @@ func (m *member) abandon(id uint64) {
 	m.proposeChunk(&message.RestoreChunk{ID: id, Abandon: true}, &chunk{})
 }
 
-// settleRestores aborts the restores that are left over when the cluster has healed.
+// settleRestores aborts any restore of a backup that is still unfinished after the faults have ended.
 func (c *Cluster) settleRestores(deadline time.Duration) {
 	for _, m := range c.group() {
 		for {

@@ -42,7 +42,7 @@ func (c *Cluster) startSessionClients() {
 	}
 }
 
-// begin begins a session, with an id that no attempt had before.
+// begin opens a new client session. Each call uses a fresh session ID, even when it retries a failed attempt.
 func (v *sessionClient) begin() {
 	v.begun++
 	v.id, v.numbers = raft.SessionID(fmt.Sprintf("%08d%08d", v.index, v.begun)), decide.Numbers{}
@@ -65,7 +65,8 @@ func (v *sessionClient) next() {
 	})
 }
 
-// send proposes the entry at some member, which may be down, and waits for a limited time.
+// send proposes x at a random member, and treats the attempt as failed after a random timeout. If that member is down,
+// it tries again later.
 func (v *sessionClient) send(x *sessionCommand) {
 	c := v.c
 	m, patience := c.members[v.draw.Pick(len(c.members))], v.draw.Wait(c.swarm.Election)
@@ -113,7 +114,8 @@ func (x *sessionCommand) settled(o *op) {
 	}
 }
 
-// succeeded continues the session, and occasionally ends it.
+// succeeded finishes x, and schedules the client's next command. Occasionally it closes the session and opens a new one
+// instead.
 func (x *sessionCommand) succeeded() {
 	if x.over {
 		return
@@ -135,7 +137,9 @@ func (x *sessionCommand) succeeded() {
 
 // failed retries the command, unless its session has expired or the client gives up.
 func (x *sessionCommand) failed(o *op, outcome raft.Outcome, cause error) {
-	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd { // a failed end is not retried, because the session will expire
+	// Ignore failures of finished commands and of outdated attempts. Don't retry closing a session either, because the
+	// session will expire anyway.
+	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd {
 		return
 	}
 	v, begins := x.v, x.entry.Op == message.SessionBegin

@@ -1,12 +1,14 @@
 package sim
 
-// findWork gives a member work that only the leader may do, a while after it has started.
+// findWork randomly decides whether the member's application wants to run leader-only work, as with node.WhileLeading.
+// If so, it requests that after a random delay.
 func (m *member) findWork() {
 	l := &m.c.swarm.Leases
 	works, when := m.leaseDraw.Chance(l.Work), m.leaseDraw.Wait(2*m.c.swarm.Election)
 	if works {
 		m.after(when, func() {
-			m.levels.WantsTenure = l.Work > 0 // the work may have been called off
+			// Check l.Work again, because the simulator may have turned off leader-only work during the delay.
+			m.levels.WantsTenure = l.Work > 0
 			m.tellWorking(false)
 		})
 	}
@@ -17,8 +19,8 @@ func (m *member) tellWorking(now bool) {
 	m.arrived()
 }
 
-// mayWork reports whether the member may do leader-only work: package member allows it, and the lease is valid on the
-// member's clocks.
+// mayWork reports whether the member may run leader-only work now: it has announced exclusive leadership in m.tenure,
+// and its lease is still valid on its own clocks.
 func (m *member) mayWork() bool { return m.tenure.Term != 0 && m.HoldsLease() }
 
 // beginTenure starts the leader-only work if it is allowed, like node.WhileLeading.
@@ -36,8 +38,8 @@ func (m *member) beginTenure() {
 	m.after(0, func() { m.tellWorking(true) })
 }
 
-// endTenure ends the leader-only work once the lease is over. A paused member does that late, but the checkers
-// already count its work as ended. The work returns a little later.
+// endTenure cancels the member's leader-only work if its lease has ended. The simulated work takes a short random time
+// to stop. A paused member cancels late, so the checkers treat the work as ended as soon as the lease expires.
 func (m *member) endTenure() {
 	if !m.Tenure || m.mayWork() {
 		return

@@ -8,14 +8,14 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// tuning is what Node.Tune changes.
+// tuning holds the settings that Node.Tune can change on a running member.
 type tuning struct {
 	timeouts      core.Timeouts
 	retention     core.Retention
 	snapshotEvery int
 }
 
-// firstTuning returns what each member starts with.
+// firstTuning returns the timeouts, log retention and snapshot interval with which every member starts.
 func (c *Cluster) firstTuning() tuning {
 	o := &c.swarm.Limits
 	return tuning{
@@ -33,7 +33,8 @@ func (c *Cluster) firstTuning() tuning {
 // tuneSome changes the timeouts and the snapshot policy of one member, or of all members.
 func (c *Cluster) tuneSome(e *episode) {
 	t, u := c.firstTuning(), &e.sides
-	if c.site == nil && u[0] < 0.7 { // the timeouts of a shared host can't change
+	// Change timeouts only if each member has its own machine. A node.Host that runs several groups has fixed timeouts.
+	if c.site == nil && u[0] < 0.7 {
 		longer := swarm.Spread(u[1], 1, swarm.MostTuned)
 		pace := swarm.Spread(u[2], 0.5, longer)
 		t.timeouts = core.Timeouts{
@@ -57,7 +58,7 @@ func (c *Cluster) tuneSome(e *episode) {
 	}
 }
 
-// endTuning takes all tuning back, because the cluster heals.
+// endTuning restores every member's initial timeouts and snapshot settings when the faults end.
 func (c *Cluster) endTuning() {
 	if c.swarm.On[swarm.Tune] {
 		for _, m := range c.members {
@@ -66,13 +67,14 @@ func (c *Cluster) endTuning() {
 	}
 }
 
-// retune does what Node.Tune does.
+// retune changes a running member's timeouts, log retention and snapshot interval, like Node.Tune.
 func (m *member) retune(t tuning) {
 	if !m.up() {
 		return
 	}
 	set := func() {
-		if !m.c.firing { // the member was paused until now
+		// The faults may have ended while this call waited for a paused member. In that case use the initial settings.
+		if !m.c.firing {
 			t = m.c.firstTuning()
 		}
 		m.note("tune", uint64(t.timeouts.Election), uint64(t.timeouts.Heartbeat),

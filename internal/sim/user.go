@@ -12,7 +12,7 @@ type User struct {
 	Machine func(member int) fsm.StateMachine
 	// Command returns the next command.
 	Command func() []byte
-	// Bytes is the command size that the limits must allow. Larger commands may be refused.
+	// Bytes is the size of the largest command that the simulated members must accept. Larger commands may be refused.
 	Bytes int
 }
 
