@@ -9,7 +9,8 @@ import (
 // CommandHead is the minimum size of a command, which holds a unique serial number and a key.
 const CommandHead = 9
 
-// ForgedSerial is the serial of commands that no client has written.
+// ForgedSerial is the serial number in the commands that a simulated attacker forges. No client's command has that
+// number.
 const ForgedSerial = 1 << 60
 
 // Command encodes a write to a key. The written value is the serial, and the command is padded to size.
@@ -23,7 +24,7 @@ func Command(serial uint64, key, size int) []byte {
 	return b
 }
 
-// Serial returns the serial of an entry's command, 0 if it carries none.
+// Serial returns the unique number that identifies an entry's client command, or 0 if the entry has no command.
 func Serial(e *raft.Entry) uint64 {
 	if e.Kind != raft.EntryCommand || len(e.Data) < CommandHead {
 		return 0

@@ -69,8 +69,9 @@ func Overlap(a, b *raft.Configuration) bool {
 	return true
 }
 
-// incarnationIn returns the incarnation that c records for a member. c must be either a or b. A configuration from
-// before the first leader records no incarnations, so the other configuration's record is used instead.
+// incarnationIn returns a member's incarnation (data directory ID) in configuration c, which is one of the two
+// configurations a and b that are being compared. If c predates the first leader, it records no incarnations, and the
+// value comes from the other configuration.
 func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
@@ -121,7 +122,8 @@ func (h *History) configurations(s *step) {
 			"m%d: %v and the next configuration %v have disjoint quorums", s.m.Index, before, next)
 		h.jointFirst(s, before, next)
 		h.incarnations(s.m, before, next)
-		if !next.SameMembers(before) { // otherwise only the incarnations or the metadata have changed
+		// Only a change of the members needs a request. A leader updates the rest of a configuration on its own.
+		if !next.SameMembers(before) {
 			h.askedFor(s, before, next)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is what the history knows of one member.
+// Member holds the checkers' records about one member of the simulated cluster.
 type Member struct {
 	Index int
 	ID    raft.PeerID
@@ -18,7 +18,7 @@ type Member struct {
 	Life uint64
 	// Current is the term, vote and log after the last write that the member requested.
 	Current Shadow
-	// Durable is the same state after the last write that is known to be on disk.
+	// Durable is the member's term, vote and log after the last write that is known to be on disk.
 	Durable Shadow
 	// Status is the member's status after its last observed step.
 	Status core.Status
@@ -31,13 +31,14 @@ type Member struct {
 	Hostile bool
 	// OtherPeers is set if the member was ever started with a different initial peer list.
 	OtherPeers bool
-	// startedAs is the member's incarnation at its last start.
+	// startedAs is the incarnation (data directory ID) that the member had when it last started.
 	startedAs uint64
 	// proposed is the size of the commands that were proposed in this step.
 	proposed int64
-	// mostPending is the result of step.mostPending for the last step.
+	// mostPending is an upper bound on the bytes of commands that were pending between the member's last two outputs.
 	mostPending int64
-	// ShortOfRoom is set if the log's free space was limited at some time in this step.
+	// ShortOfRoom is set if the simulator has limited the log's free disk space at any time since the member's previous
+	// output.
 	ShortOfRoom bool
 	// replies holds the member's last replies to forwarded commands.
 	replies []*message.ProposeReply
@@ -56,13 +57,15 @@ type Member struct {
 
 	// removed lists the peers that the member has removed as leader.
 	removed []removedPeer
-	// blockingLife is the last Life in which an electable voter with a shorter log asked for the member's pre-vote.
+	// blockingLife equals the Life field (the restart counter) if, since the member last started, an electable voter
+	// with a less up-to-date log has asked it for a pre-vote. The member may be blocking that voter's election.
 	blockingLife uint64
-	// grantedAt is when an electable voter last granted the member a pre-vote.
+	// grantedAt is when the member last got a pre-vote from a voter whose priority allows that voter to lead.
 	grantedAt time.Duration
 	// openRequests holds the unanswered admin requests since the member's start.
 	openRequests []*Request
-	// transferStates holds the member's state before each transfer request in this step.
+	// transferStates has one element for each leadership transfer request since the member's previous output. The
+	// element is the member's state just before that request.
 	transferStates []transferState
 
 	// LongestTimeout is the longest election timeout that Tune has set since the member's start.
@@ -71,12 +74,14 @@ type Member struct {
 
 	// Suspended is the total time for which the machine was suspended, with its monotonic clock stopped.
 	Suspended time.Duration
-	// HoldsLease reports whether a user of this member would find a lease now.
+	// HoldsLease reports whether the member has a valid leader lease now, according to its own clocks.
 	HoldsLease func() bool
-	// Tenure is set while the member does leader-only work. The work counts only while the member holds a lease.
+	// Tenure is set while the member runs leader-only work, as with node.WhileLeading. The checkers treat the work as
+	// ended once the member's lease has expired, even if Tenure is still set.
 	Tenure bool
 
-	// former holds the member's final state on each data directory that it has lost.
+	// former has one element for each time that the member lost its data directory: a copy of this Member from just
+	// before the loss.
 	former []*Member
 }
 
@@ -95,10 +100,11 @@ type History struct {
 	Outcomes  [Fates]int
 	Excused   [Excuses]bool
 
-	// ReadsAtOnce counts the read indexes that a follower's request confirmed without a heartbeat round.
+	// ReadsAtOnce counts the follower reads for which the leader needed no extra heartbeat replies, because the
+	// follower's read index request itself completed the quorum.
 	ReadsAtOnce int
 
-	// The code that runs the cluster sets these fields.
+	// The simulator, not the checkers, sets Now, Results, Databases and Witnesses.
 	Now       time.Duration
 	Results   Results
 	Databases bool // some state machines persist their own state
@@ -106,7 +112,7 @@ type History struct {
 
 	// absent lists the machines that some committed configuration lacks.
 	absent []raft.PeerID
-	// forgetful lists the incarnations that have lost entries which they may have acknowledged.
+	// forgetful identifies the data directories that have lost log entries which their member may have acknowledged.
 	forgetful []raft.Incarnation
 	requests  []*Request // indexed by ID - 1
 	calls     []*Call    // indexed by number - 1
@@ -115,11 +121,13 @@ type History struct {
 	members    []*Member
 	limits     core.Options
 	valueBytes int
-	ops        []*Op                     // indexed by serial - 1
-	leaders    map[raft.Term]*leadership // never ranged over
+	ops        []*Op // indexed by serial - 1
+	// leaders holds the leader of each term. Don't iterate over the map, because its random order would make runs
+	// nondeterministic.
+	leaders map[raft.Term]*leadership
 	// newestTerm is the highest term that had a leader.
 	newestTerm raft.Term
-	// chains holds the log hash at every entry that was ever appended anywhere.
+	// chains maps each entry that any member has ever appended to the hash of the log up to and including that entry.
 	chains    map[raft.LogID]uint64
 	committed []commitment // committed[i] is the entry at index i+1
 	// floor holds, for each key, the index of the oldest write that a new read may return.
@@ -194,16 +202,16 @@ type commitment struct {
 	at     time.Duration
 }
 
-// step is what a member did between two calls of Observe.
+// step holds a member's inputs, output and change of status between two calls of [History.Observe].
 type step struct {
 	m        *Member
 	out      *core.Output
 	received []*raft.Message
-	// singleInput is set if the member had exactly one input in this step.
+	// singleInput is set if the member handled exactly one input, such as a message, since its previous output.
 	singleInput bool
 	before      core.Status
 	after       core.Status
-	// config is the member's configuration before the step.
+	// config is the configuration that the member used before it handled this step's inputs.
 	config *raft.Configuration
 }
 
@@ -226,10 +234,10 @@ func (h *History) Members() *raft.Configuration {
 // Commit returns the highest index that any leader has committed.
 func (h *History) Commit() raft.Index { return raft.Index(len(h.committed)) }
 
-// Observe runs the checkers on one step of a member. It gets the output that was taken, the status
-// after that, the messages received since the last call, and whether the step had a single input.
+// Observe runs the checkers after a member has produced an output. Its arguments are that output, the member's new
+// status, the messages received since the last call, and whether the member has handled exactly one input since then.
 //
-// The order matters: checkers that extend the history come before those that use the extension.
+// The order of the checkers matters: some add records to the history that later checkers read.
 func (h *History) Observe(
 	m *Member, out *core.Output, after core.Status, received []*raft.Message, singleInput bool,
 ) {
@@ -281,8 +289,8 @@ func (h *History) Durable(m *Member, w *logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Recovered checks the content of a member's store after a restart. The writes in maybe were in flight when the
-// member went down.
+// Recovered checks the content of a member's log store after a restart. The last argument lists the writes that were in
+// flight when the member went down.
 func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.recoveryIsPrefix(m, got, maybe)
 	got.reset = m.Durable.reset
@@ -290,9 +298,9 @@ func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Ended runs the checkers for the end of a run. The members of the last configuration are up, except for those that are
-// lost for good, and have had time to converge. The slices back, applied and state hold each member's stored data,
-// applied index and state machine hash.
+// Ended runs the checkers for the end of a run. The members of the final configuration, except permanently lost ones,
+// must be running and have had time to converge. The last three arguments hold, for each member, the log as read back
+// from its store, its applied index, and the hash of its state machine.
 func (h *History) Ended(group []*Member, back []Shadow, applied []raft.Index, state []uint64) {
 	h.noLostWrite(group)
 	h.replicasAgree(group, back, applied, state)

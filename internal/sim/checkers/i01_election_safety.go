@@ -32,8 +32,8 @@ func (h *History) electionSafety(s *step) {
 	}
 }
 
-// ledBriefly records a leader that won a term and lost it again within one step with several inputs. Its status never
-// showed it as leader, but its first heartbeats are sent, and members rightly follow it.
+// ledBriefly records the member as a term's leader if it won that term and stepped down again between two outputs. Its
+// status never shows it as leader, but its first heartbeats are still sent, so other members may follow it.
 func (h *History) ledBriefly(s *step) {
 	for i := range s.out.Messages {
 		msg := &s.out.Messages[i]
@@ -43,7 +43,8 @@ func (h *History) ledBriefly(s *step) {
 		h.Check(h.won(s.m, msg.Term, s.config), "I1 election safety",
 			"m%d sends heartbeats in term %d, which it has not won", s.m.Index, msg.Term)
 		l := &leadership{m: s.m, life: s.m.Life}
-		for _, x := range s.m.Current.log { // a later leader's entries may have come in the same step
+		// Leave out entries of later terms, which the member may already have received from its successor.
+		for _, x := range s.m.Current.log {
 			if x.term <= msg.Term {
 				l.chains = append(l.chains, x.chain)
 			}

@@ -42,7 +42,9 @@ func (h *History) votesOnce(m *Member, msg *raft.Message) {
 // ballots records the candidate that a member voted for in each term, both as stored on disk and as announced in
 // messages.
 type ballots struct {
-	onDisk    map[raft.Term]raft.PeerID // never ranged over
+	// onDisk holds the durable vote of each term. Don't iterate over the map, because its random order would make runs
+	// nondeterministic.
+	onDisk    map[raft.Term]raft.PeerID
 	announced map[raft.Term]raft.PeerID
 	// hard is the durable hard state at the last check.
 	hard raft.HardState

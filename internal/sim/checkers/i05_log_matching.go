@@ -5,15 +5,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// logMatching is I5, Log Matching (§5.3): if two logs contain an entry with the same index and
-// term, then the logs are identical in all entries up through the given index.
+// logMatching checks invariant I5, Log Matching (§5.3): if two logs contain an entry with the same index and term, then
+// the logs are identical in all entries up through the given index.
 //
-// Each appended entry has a chain: a hash of that entry and of all before it. The first chain seen
-// for an index and term is recorded, and every later one must be equal. The first one must come
-// from the leader of that term, since only a leader creates entries.
+// For each appended entry it hashes the log up to that entry. All members must have the same hash for the same index
+// and term. The first member to append the entry must be the leader of its term.
 //
-// What the member reports about its term, vote and last entry must agree with the writes that it
-// asked for, or the other checkers would compare with the wrong log.
+// It also checks that the term, vote and last index in the member's status match the member's writes, because the other
+// checkers reconstruct the log from those writes.
 func (h *History) logMatching(s *step) {
 	for i := range s.out.Write.Entries {
 		e := &s.out.Write.Entries[i]

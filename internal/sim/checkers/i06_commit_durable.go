@@ -31,9 +31,8 @@ func (h *History) commitDurable(s *step, i raft.Index, term raft.Term) {
 		s.config, now)
 }
 
-// durableChain returns the chain of what a member's disk holds up to i, 0 if it does not reach that
-// far. Entries that a durable snapshot covers count as held: a restart resets the log to the
-// snapshot.
+// durableChain returns the hash of the member's durable log up to index i, or 0 if that log is shorter. Entries that a
+// durable snapshot covers count as part of the log, because a restart resets the log to the snapshot.
 func (h *History) durableChain(m *Member, i raft.Index) uint64 {
 	if i > 0 && i <= m.newestSnapshot {
 		return h.committed[i-1].chain

@@ -2,14 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// stateMachineSafety is I8, State Machine Safety (§5.4.3): if a server has applied a log entry at a
-// given index to its state machine, no other server will ever apply a different log entry for the
-// same index.
+// stateMachineSafety checks invariant I8, State Machine Safety (§5.4.3): if a server has applied a log entry at a given
+// index to its state machine, no other server will ever apply a different log entry for the same index.
 //
-// Members apply up to their commit index, so this is proved for commit indexes already; I22 adds
-// that members apply just those entries. The first leader that commits an index defines what is
-// committed there. From then on no commit index may pass that index in a log that differs there, or
-// anywhere before it.
+// When a member's commit index reaches i, its log up to i must equal that of the leader that first committed i.
+// [History.Applied] checks separately that members apply exactly the committed entries.
 func (h *History) stateMachineSafety(m *Member, i raft.Index) {
 	h.Check(i <= h.Commit(), "I8 state machine safety",
 		"m%d has the commit index %d, which no leader has committed", m.Index, i)

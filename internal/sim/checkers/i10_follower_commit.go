@@ -6,23 +6,26 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// followerCommit is I10 (§5.3, Figure 2): if leaderCommit > commitIndex, set commitIndex =
+// followerCommit checks invariant I10 (§5.3, Figure 2): if leaderCommit > commitIndex, set commitIndex =
 // min(leaderCommit, index of last new entry).
 //
-// A message with entries proves that the follower's log agrees with the leader's up to the last of
-// them, and no further: what follows in the follower's log may be of another leader. A snapshot
-// proves what it covers. The checker derives that bound from the messages received and from the
-// leader's recorded log. A follower's commit index may not pass it.
+// An AppendEntries request or a snapshot shows that the follower's log matches the leader's only up to the last index
+// that it covers. Later entries may come from another leader. The checker computes that index from the received
+// messages and the leader's log, and requires that the follower does not commit beyond it.
 func (h *History) followerCommit(s *step) {
 	allowed := s.m.proved.upTo
 	if s.m.proved.term != s.after.Term {
 		s.m.proved = proof{term: s.after.Term}
 	}
-	if r := s.out.Restore; r != nil { // a snapshot covers only committed entries, which the leader has (§5.4)
+	// The follower may commit up to the end of an installed snapshot, because a snapshot covers only committed entries
+	// (§5.4).
+	if r := s.out.Restore; r != nil {
 		allowed = max(allowed, r.Last.Index)
 	}
 	for _, msg := range s.received {
-		if r, ok := msg.Body.(*message.Relay); ok { // it has only committed entries, which the leader has (I79)
+		// The follower may commit the entries that a witness relays to it, because a witness relays only committed
+		// entries.
+		if r, ok := msg.Body.(*message.Relay); ok {
 			allowed = max(allowed, r.Prev.Index+raft.Index(len(r.Entries)))
 		}
 		b, ok := msg.Body.(*message.AppendEntries)
@@ -30,7 +33,8 @@ func (h *History) followerCommit(s *step) {
 		if !ok || l == nil || l.m.ID != msg.From {
 			continue
 		}
-		// A member with an almost full disk appends only some of the entries.
+		// Cap the index at the end of the member's log, because a member with an almost full disk appends only some of
+		// the request's entries.
 		i := min(b.Prev.Index+raft.Index(len(b.Entries)), s.m.Current.Last())
 		if i < b.Prev.Index || s.m.Current.chain(i) != l.chain(i) {
 			continue

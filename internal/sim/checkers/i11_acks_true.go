@@ -5,12 +5,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// acksTrue is I11 (§5.3, §7): a member that acknowledges an index to a leader has exactly the
-// leader's entries up to that index, on its disk.
+// acksTrue checks invariant I11 (§5.3, §7): a member that acknowledges an index to a leader has exactly the leader's
+// entries up to that index on its disk. Leaders rely on that to commit.
 //
-// The leader counts these acknowledgements to commit, so I6 depends on them. Each is compared with the leader's
-// recorded log and with the disk of the member at the moment when the message leaves. An index that a heartbeat reply
-// reports as received, not as matched, needs no disk: the member must only have been given those entries.
+// The checker compares the member's disk with the leader's log when the acknowledgement is sent. The Received index of
+// a heartbeat reply is a weaker claim: the member must have those entries, but they need not be durable yet.
 func (h *History) acksTrue(m *Member, msg *raft.Message) {
 	l := h.leaders[msg.Term]
 	switch b := msg.Body.(type) {
@@ -25,7 +24,9 @@ func (h *History) acksTrue(m *Member, msg *raft.Message) {
 			h.ackTrue(m, l, b.Match, msg.Term)
 		}
 	case *message.HeartbeatReply:
-		if b.Received > 0 && msg.Term == m.Current.Hard.Term { // in a later term the log may have changed
+		// Skip the check if the member has moved to a later term, because a new leader may have overwritten the
+		// entries.
+		if b.Received > 0 && msg.Term == m.Current.Hard.Term {
 			given := b.Received <= m.Current.Last()
 			h.Check(l != nil && given && m.Current.chain(b.Received) == l.chain(b.Received),
 				"I11 acks tell the truth",

@@ -27,12 +27,16 @@ func (h *History) oldTermInert(s *step) {
 	}
 	a, b := &s.before, &s.after
 	if s.leads() && a.Configuration.Life == 0 && b.Configuration.Life != 0 {
-		return // a message of any term reveals its sender's revision, which may let the group get a life ID
+		// This change of state is allowed. Even a stale message tells the leader its sender's protocol version. The
+		// leader may have been waiting for that to give the group its random ID, Configuration.Life.
+		return
 	}
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
 		a.Committed == b.Committed &&
 		s.out.Write.Seq == 0
-	for i := range b.Peers { // a removed peer may be forgotten in this step because its time is up
+	// Compare only the peers that the member still tracks. It may just have dropped a removed peer after a timeout,
+	// which has nothing to do with the stale message.
+	for i := range b.Peers {
 		same = same && slices.ContainsFunc(a.Peers, func(p core.PeerStatus) bool {
 			return p.ID == b.Peers[i].ID && p.Match == b.Peers[i].Match
 		})

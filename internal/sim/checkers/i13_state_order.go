@@ -1,11 +1,13 @@
 package checkers
 
-// stateOrder is I13: the positions that a member reports are in order. Figure 2 has them as
-// commitIndex and lastApplied; log compaction (§7) adds the first entry and the snapshot.
+// stateOrder checks that the log indexes in a member's status are ordered as follows (invariant I13, Figure 2, §7):
 //
-//	first <= snapshot+1; snapshot, applied <= committed <= last; durable <= last
+//	first <= snapshot+1
+//	snapshot <= committed
+//	applied <= committed <= last
+//	durable <= last
 //
-// What counts as durable must be on the disk, in the log or covered by a snapshot.
+// The entries up to the durable index must really be on disk, either in the log or covered by a snapshot.
 func (h *History) stateOrder(s *step) {
 	a := &s.after
 	snap := a.Snapshot.Last.Index
@@ -14,7 +16,8 @@ func (h *History) stateOrder(s *step) {
 		"m%d: snapshot %d first %d applied %d committed %d durable %d last %d", s.m.Index, snap, a.First,
 		a.Applied, a.Committed, a.Durable, a.Last.Index)
 	log := s.m.Current.chain(a.Durable)
-	// Entries that only a damaged snapshot covered still count as durable; see internal/core/damaged_snapshot.go.
+	// Exempt a member that has lost its state to a damaged snapshot. It still reports that snapshot's entries as
+	// durable; see internal/core/damaged_snapshot.go.
 	h.Check(a.LacksState || h.durableChain(s.m, a.Durable) == log ||
 		s.m.Durable.chain(a.Durable) == log, "I13 state order",
 		"m%d counts %d as durable, its disk does not hold that", s.m.Index, a.Durable)

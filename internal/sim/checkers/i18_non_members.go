@@ -9,16 +9,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// nonMembers is I18 (§6, thesis §4.2): servers that are not in the current configuration do not
-// disrupt the cluster.
+// nonMembers checks invariant I18 (§6, thesis §4.2): servers that are not in the current configuration do not disrupt
+// the cluster.
 //
-// A member campaigns only if it is an electable voter in its current configuration, or in an earlier one whose
-// replacement it does not know to be committed. A voter with the priority NeverLeader, or a witness, may also campaign
-// when perhaps nobody else can win. That is the case after it has refused an electable candidate with a shorter log, or
-// has just got an electable voter's pre-vote. Until then it asks only electable voters, and only for pre-votes.
+// A member may campaign only if it is an electable voter in its latest configuration. Until it knows that a
+// configuration is committed, the previous configuration also qualifies it.
 //
-// A leader writes only to members, to peers that are being added, and for two election timeouts to
-// those that it has removed.
+// Witnesses and voters with the priority NeverLeader are not electable. They may only ask electable voters for
+// pre-votes. But they may campaign if nobody else seems able to win: after rejecting an electable candidate whose log
+// is behind, or shortly after getting an electable voter's pre-vote.
+//
+// A leader may replicate only to members, to peers that are being added, and, for two election timeouts, to removed
+// peers.
 func (h *History) nonMembers(s *step) {
 	const name = "I18 non-members"
 	electable := func(c *raft.Configuration) bool {
@@ -34,7 +36,8 @@ func (h *History) nonMembers(s *step) {
 		mayCampaign = electable(now)
 	}
 	campaigns := s.after.Role == core.Candidate || s.after.Role == core.PreCandidate
-	// A member that already campaigns may learn from a snapshot that it has no vote.
+	// Check only members whose role has just changed. An existing candidate may learn from a snapshot that it is no
+	// longer a voter, which is not a violation.
 	campaigns = campaigns && s.before.Role != s.after.Role
 	h.Check(mayCampaign || !campaigns, name, "m%d becomes %v, and is not electable by %v", s.m.Index,
 		s.after.Role, s.config)
@@ -43,8 +46,8 @@ func (h *History) nonMembers(s *step) {
 		msg := &s.out.Messages[i]
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			// A voter whose incarnation is not recorded sends a pre-vote request that claims an empty log. This prompts
-			// another member to campaign as interim leader.
+			// Allow pre-vote requests that claim an empty log. A voter whose vote does not count, as after a disk loss,
+			// sends them to prompt a normally unelectable member to lead temporarily.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
 			newest := s.m.Configuration()
@@ -60,8 +63,8 @@ func (h *History) nonMembers(s *step) {
 	h.expireRemoved(s)
 }
 
-// removedPeer is a peer that the leader has removed. The leader may write to it for a while, so
-// that it learns of its removal.
+// removedPeer is a peer that the leader has removed. The leader may keep sending it entries and heartbeats for a while,
+// so that the peer learns of its removal.
 type removedPeer struct {
 	id raft.PeerID
 	// since is when the last membership change stopped being pending.
@@ -70,8 +73,8 @@ type removedPeer struct {
 	expired bool
 }
 
-// noteNeeded records the two signs that the member is needed as an interim leader: its longer log blocks an electable
-// voter, or such a voter grants it a pre-vote.
+// noteNeeded records the messages that allow a normally unelectable member, such as a witness, to campaign. Both kinds
+// come from an electable voter: a pre-vote request with a less up-to-date log, and a granted pre-vote.
 func (h *History) noteNeeded(s *step) {
 	for _, msg := range s.received {
 		if !mayLead(s.config, msg.From) {
@@ -90,8 +93,9 @@ func (h *History) noteNeeded(s *step) {
 	}
 }
 
-// needed reports whether a member has a reason to campaign as an interim leader. In an overloaded Host a granted
-// pre-vote counts for up to eleven election timeouts, on a clock that may be slow.
+// needed reports whether a normally unelectable member may campaign, because its log blocks an electable voter, or
+// because such a voter has recently granted it a pre-vote. The checker accepts a grant for 15 election timeouts,
+// because an overloaded process may use it for up to 11, and its clock may be slow.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
 		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)

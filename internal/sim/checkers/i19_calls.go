@@ -8,8 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Returned checks the result of a user's call. After a success, the change must be committed, or the new leader must
-// have led. After an error with a known outcome, nothing may have changed, and nothing may change later.
+// Returned checks the result of a user's membership change or leadership transfer. After a success, the change must be
+// committed, or the reported leader must have led. After an error, the request must never take effect, unless the
+// outcome was reported as unknown.
 func (h *History) Returned(c *Call, conf *raft.Configuration, to raft.PeerID, err error,
 	unknown bool,
 ) {
@@ -45,7 +46,8 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 		wanted = wanted || r.call == nil || !slices.ContainsFunc(r.call.changes, h.isCommitted)
 		a.sole = a.sole && r.call == waiting[0].call
 	}
-	// A paused leader may not know of its successor yet. The entries that it appends are never committed.
+	// Exempt a leader that was deposed without knowing it, for example while paused. It may repeat a change, but its
+	// entries are never committed.
 	deposed := h.Commit() > 0 && h.committed[h.Commit()-1].leaderTerm > s.after.Term
 	h.Check(wanted || deposed || len(waiting) == 0, "I19 changes are made once",
 		"m%d appends %v for a call that was already carried out", s.m.Index, next)
@@ -67,7 +69,7 @@ type Call struct {
 	// Term is the member's term when the user called.
 	Term raft.Term
 
-	// changes lists the configurations that leaders have appended for the call.
+	// changes lists the configuration entries that leaders have appended to carry out this user request.
 	changes []appended
 	// refused is set if the user was told that the call had no effect, and will have none.
 	refused bool
@@ -77,18 +79,19 @@ type Call struct {
 type appended struct {
 	index raft.Index
 	chain uint64
-	// sole is set if only one call requested this configuration.
+	// sole is set if the leader appended this configuration for a single user request, rather than for several that
+	// wanted the same members.
 	sole bool
 }
 
-// Call records a user's call on a member.
+// Call records that a user has asked a member for a membership change or leadership transfer, and assigns c.Number.
 func (h *History) Call(c *Call, now *core.Status) {
 	h.calls = append(h.calls, c)
 	c.Number, c.Term = uint64(len(h.calls)), now.Term
 }
 
-// Accepted records that a leader has accepted request r for call c. It checks that the forwarding member is a voter
-// in the leader's configuration (I18).
+// Accepted records that a leader has accepted a user's membership change or leadership transfer c, as request r. If
+// another member forwarded it, that member must be a voter in the leader's configuration (invariant I18).
 func (h *History) Accepted(r *Request, c *Call, from raft.PeerID, now *core.Status) {
 	h.Check(from == "" || now.Configuration.IsVoter(from), "I18 non-members",
 		"m%d accepts a request of %s, which has no vote in %v", r.Member.Index, from, &now.Configuration)
@@ -100,7 +103,8 @@ func (h *History) isCommitted(a appended) bool {
 	return a.index <= h.Commit() && h.committed[a.index-1].chain == a.chain
 }
 
-// nothingDone checks that a call which was refused has no committed configuration of its own.
+// nothingDone checks that a membership change which was reported to its user as refused was not committed. It ignores
+// configurations that other callers also requested.
 func (h *History) nothingDone(c *Call) {
 	for _, a := range c.changes {
 		h.Check(!c.refused || !a.sole || !h.isCommitted(a), "I19 answers tell the truth",

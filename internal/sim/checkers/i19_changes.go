@@ -9,12 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// askedFor is I19: a leader changes the membership only if a caller asked for it and still waits
-// for the answer. §6 leaves open how changes are requested; this and the checks below are the
-// contract of our API.
+// askedFor checks invariant I19: a leader changes the membership only if a caller has requested the change and is still
+// waiting for the answer. That is a rule of our API, not of §6.
 //
-// Each configuration that a leader appends is compared with the open requests. A joint
-// configuration that a former leader left behind is completed without one.
+// Each configuration that a leader appends must match an open request. Leaving a joint configuration is exempt, because
+// a former leader may have begun that change.
 func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 	goal := settled(next)
 	h.Check(h.wanted(goal), "I19 changes are requested", "m%d appends %v, and nobody asked for it",
@@ -33,7 +32,9 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 		}
 	}
 	if len(waiting) == 0 {
-		waiting = all // the requests were answered in this same step
+		// All matching requests are answered in the same output that appends the configuration. Treat them as still
+		// waiting.
+		waiting = all
 	}
 	for _, r := range waiting {
 		r.appended = true
@@ -48,7 +49,7 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 type Request struct {
 	ID     uint64
 	Member *Member
-	// Life is the member's Life when it received the request.
+	// Life is the member's restart counter, Member.Life, at the time of the request.
 	Life     uint64
 	Transfer bool
 	// To is the target of a transfer. If it is empty, the leader chooses.
@@ -86,7 +87,8 @@ func (h *History) AskTransfer(m *Member, now *core.Status, to raft.PeerID) *Requ
 	return r
 }
 
-// newRequest records a request, and drops the open requests from before the member's last start.
+// newRequest records that a member was asked for a membership change or leadership transfer. It also drops the
+// unanswered requests from before the member's last restart.
 func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	r := &Request{Member: m, Life: m.Life, Term: now.Term, Led: now.Role == core.Leader}
 	h.requests = append(h.requests, r)
@@ -97,8 +99,8 @@ func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	return r
 }
 
-// Founded records the initial configuration. It is the first log entry of the initial voters, which no leader has
-// appended and no caller has requested.
+// Founded records the group's initial configuration, which is entry 1 of m's log. Otherwise the checkers would reject
+// that entry, because no leader appended it and no caller requested it.
 func (h *History) Founded(m *Member) {
 	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
 	h.targets = append(h.targets, m.OnDisk().Clone())
@@ -119,9 +121,9 @@ func (h *History) wanted(c *raft.Configuration) bool {
 	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
 }
 
-// checkIfIndex checks a request that names the index of the configuration to change. The membership must not have
-// changed since that index. A new leader's copy of the same configuration is no change. A change that was later
-// reverted does count, because its callers were told that it took effect.
+// checkIfIndex checks that a conditional membership change is made only if the members have not changed since index
+// r.IfIndex. A new leader may append the same configuration again, which is allowed. A change that was later reverted
+// is not allowed, because its callers were told that it took effect.
 func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
@@ -134,7 +136,8 @@ func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) 
 	}
 }
 
-// answer returns the request that is answered, and checks that this happens once.
+// answer marks the admin request with the given ID as answered, and returns it. It fails the run if the request was
+// answered before.
 func (h *History) answer(m *Member, id uint64, transfer bool) *Request {
 	h.Check(id > 0 && id <= uint64(len(h.requests)), "I21 one outcome",
 		"m%d answers the unknown request %d", m.Index, id)
@@ -147,8 +150,9 @@ func (h *History) answer(m *Member, id uint64, transfer bool) *Request {
 	return r
 }
 
-// Changed is the part of I19 about answers to changes. A success means that the target is
-// committed. An error of known outcome means that this leader appended nothing for the change.
+// Changed checks a member's answer to a membership change (invariant I19). After a success, the requested configuration
+// must be committed. After an error, the member must have appended nothing for the change, unless it reports the
+// outcome as unknown.
 func (h *History) Changed(m *Member, ch *core.Changed) *Request {
 	const name = "I19 answers tell the truth"
 	r := h.answer(m, ch.ID, false)
@@ -169,8 +173,9 @@ func (h *History) Changed(m *Member, ch *core.Changed) *Request {
 	return r
 }
 
-// Transferred is the part of I19 about answers to transfers. After a success the named member leads or has led. If the
-// error implies that this member did or did not lead, that must be true.
+// Transferred checks a member's answer to a leadership transfer (invariant I19). After a success, the reported new
+// leader must lead or have led. An error must fit m's role: for example, ErrNotLeader is wrong if m was the leader when
+// it got the request.
 func (h *History) Transferred(m *Member, t *core.Transferred) *Request {
 	const name = "I19 answers tell the truth"
 	r := h.answer(m, t.ID, true)
@@ -192,7 +197,7 @@ func (h *History) Transferred(m *Member, t *core.Transferred) *Request {
 	return r
 }
 
-// led reports whether the peer has led in one of the terms.
+// led reports whether the peer was the leader of any term in the range [from, to].
 func (h *History) led(id raft.PeerID, from, to raft.Term) bool {
 	for term := from; term <= to; term++ {
 		if l := h.leaders[term]; l != nil && l.m.ID == id {
@@ -202,12 +207,8 @@ func (h *History) led(id raft.PeerID, from, to raft.Term) bool {
 	return false
 }
 
-// handsOver is leadership transfer (thesis §3.10): the prior leader sends a TimeoutNow request once
-// the target's log is up to date, and stops accepting new client requests until the transfer has
-// succeeded or failed.
-//
-// The checker compares the target's disk with the leader's whole log when TimeoutNow leaves, and
-// looks for commands in what a leader appends during a transfer.
+// handsOver checks two rules of leadership transfer (thesis §3.10). The leader sends TimeoutNow only once the target
+// has the leader's whole log on disk. And the leader appends no commands until the transfer has succeeded or failed.
 func (h *History) handsOver(s *step) {
 	const name = "I19 only an up-to-date voter takes over"
 	for i := range s.out.Messages {
@@ -223,8 +224,9 @@ func (h *History) handsOver(s *step) {
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
-	// One step may cancel a transfer, append commands, and begin another transfer to the same voter. Only a request
-	// can do that, so the step is checked in parts, from one request to the next.
+	// Between two outputs, a leader may cancel a transfer, append commands, and accept a new transfer request for the
+	// same voter. That would look like appending during a single transfer, so check each interval between requests
+	// separately.
 	from, rest := transferStateOf(&s.before), append(s.m.transferStates, transferStateOf(&s.after))
 	s.m.transferStates = nil
 	for _, until := range rest {
@@ -236,7 +238,7 @@ func (h *History) handsOver(s *step) {
 	}
 }
 
-// transferState is the target of a member's transfer at one moment, and the end of its log.
+// transferState records a member's leadership transfer target and last log index at one moment.
 type transferState struct {
 	to   raft.PeerID // empty if there is no transfer
 	last raft.Index
@@ -253,8 +255,8 @@ func hasCommand(entries []raft.Entry, after, upTo raft.Index) bool {
 	})
 }
 
-// allAnswered is I19 at the end of a run: every request is answered, and the last configuration is
-// not joint and was asked for.
+// allAnswered checks, at the end of a run, that every membership change and leadership transfer was answered (invariant
+// I19). The final configuration must be one that a caller requested, and must not be joint.
 func (h *History) allAnswered(group []*Member) {
 	for _, r := range h.requests {
 		h.Check(r.Answered || r.Life != r.Member.Life, "I21 one outcome",

@@ -2,14 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// Read is I20 (§8): each operation appears to execute instantaneously, exactly once, at some point
-// between its invocation and its response.
+// Read checks the result of a read for linearizability (invariant I20, §8). The read must not return an older value
+// than any operation on the same key that finished before the read began. The tests of package sim also check whole
+// histories with the Porcupine linearizability checker.
 //
-// A read must not return an older value than an operation that had finished before the read began.
-// That is the online half of the proof, key by key. In the other half, in the tests of package sim,
-// porcupine searches a linear order for whole histories.
-//
-// A restored backup counts as a write of all keys at the index of its last chunk.
+// Restoring a backup counts as a write to all keys, at the last log entry that carries the backup's data.
 func (h *History) Read(o *Op, got Cell, applied raft.Index) {
 	value, written := got.Serial, got.Index
 	o.Value = value

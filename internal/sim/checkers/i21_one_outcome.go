@@ -12,8 +12,8 @@ func (h *History) Answered(m *Member, o *Op) {
 		"m%d answers operation %d a second time, or in the name of another member", m.Index, o.Serial)
 }
 
-// Placed checks the answer to a proposal: either an index in the log, in the term that was
-// expected, or an error.
+// Placed checks that the core answers a proposal with either a log index or an error. If the proposal set ExpectTerm,
+// its entry must have that term.
 func (h *History) Placed(o *Op, p *core.Placed) {
 	h.Check((p.Err == nil) == (p.At.Index > 0) && (p.Err != nil || !p.Unknown), "I21 one outcome",
 		"proposal %d is answered with the index %v and the error %v", o.Serial, p.At, p.Err)

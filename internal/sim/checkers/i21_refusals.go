@@ -31,11 +31,11 @@ func (h *History) forwarded(msg *raft.Message) {
 	}
 }
 
-// refusedForAReason is the part of I21 that callers notice: a command or a read is refused only for
-// a reason that exists, and a command counts as unknown only if the leader may have it.
+// refusedForAReason checks that a member refuses a command or read only with an error that is true (invariant I21). For
+// example, ErrBusy requires a full queue. The checker judges that from the member's status and the messages that it
+// received.
 //
-// The reason is looked for in the member's status before and after the step, in what came in during
-// the step, and in the replies of its leader.
+// A command's outcome may be reported as unknown only if the command may have reached the leader.
 func (h *History) refusedForAReason(s *step) {
 	replied := s.noteRefusals()
 	for i := range s.out.Placed {
@@ -61,15 +61,17 @@ func (h *History) refusedForAReason(s *step) {
 	}
 }
 
-// changesLeader reports whether the member's role, leader or term changed in the step. A member that drops an
-// uncommitted life ID also forgets its leader, and then follows it anew.
+// changesLeader reports whether the member's role, leader or term changed during s. It also returns true if the member
+// discarded an uncommitted group identity (Configuration.Life), because a member briefly forgets its leader when it
+// does so.
 func (s *step) changesLeader() bool {
 	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
 	return s.before.Situation != s.after.Situation || dropsLife
 }
 
-// lacksLeader reports whether the member had no leader at some time in the step. A member forgets a leader that
-// refuses a read, and a delayed message may make it follow that leader again.
+// lacksLeader reports whether the member may have been without a leader at any time during s. Comparing the status
+// before and after is not enough: a member forgets a leader that refuses a read, and a delayed message may at once make
+// it follow that leader again.
 func (s *step) lacksLeader() bool {
 	refusesRead := func(msg *raft.Message) bool {
 		b, ok := msg.Body.(*message.ReadIndexReply)
@@ -78,7 +80,7 @@ func (s *step) lacksLeader() bool {
 	return s.before.Leader == "" || s.changesLeader() || slices.ContainsFunc(s.received, refusesRead)
 }
 
-// mostPending bounds the bytes of commands that were pending at any time in the step.
+// mostPending returns an upper bound on the total size of the member's pending commands at any time during s.
 func (s *step) mostPending() int64 {
 	most := s.before.PendingBytes + s.m.proposed
 	for i := range s.out.Write.Entries { // a leader's entries may include forwarded commands
@@ -89,7 +91,8 @@ func (s *step) mostPending() int64 {
 	return max(most, s.after.PendingBytes)
 }
 
-// mostReads bounds the number of reads that were pending at any time in the step. Each message may have added one.
+// mostReads returns an upper bound on the number of the member's pending reads at any time during s. It assumes that
+// each received message added a read.
 func (s *step) mostReads() int {
 	if s.singleInput {
 		return max(s.before.PendingReads, s.after.PendingReads)
@@ -97,14 +100,15 @@ func (s *step) mostReads() int {
 	return max(s.before.PendingReads+len(s.received), s.after.PendingReads+len(s.out.Reads)-1)
 }
 
-// mayRefuse reports whether the error agrees with the state of the member.
+// mayRefuse reports whether the member's state justifies refusing operation o with err.
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	a, b := &s.before, &s.after
 	switch {
 	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
 		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
 	case errors.Is(err, raft.ErrBusy):
-		return h.full(s.m.mostPending, 0) // mostPending already includes this command
+		// Pass a size of 0, because s.m.mostPending already includes the refused command.
+		return h.full(s.m.mostPending, 0)
 	case errors.Is(err, raft.ErrNotAllowed):
 		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
 	case errors.Is(err, raft.ErrDiskFull):
@@ -126,14 +130,14 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	return s.lacksLeader()
 }
 
-// full reports whether the pending commands leave no room for one more of that size.
+// full reports whether adding a command of the given size to the pending bytes would exceed MaxPendingBytes.
 func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// noteRefusals records why the leader has refused forwarded commands, and reports whether a reply arrived in this step.
-// The reasons are kept across steps, because a reply that arrives out of order takes effect only once the earlier
-// replies have arrived.
+// noteRefusals records the leader's reasons for refusing commands that the member forwarded. It reports whether the
+// member has just received a ProposeReply. The reasons are kept while any command is pending, because the member
+// handles an out-of-order reply only after the earlier replies have arrived.
 func (s *step) noteRefusals() (replied bool) {
 	if s.before.PendingBytes == 0 {
 		clear(s.m.refusals[:])

@@ -8,13 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// readQuorum is the reason for I23 (thesis §6.4): before it answers a read, a leader makes sure
-// that it has not been superseded, by hearing from a majority.
+// readQuorum checks that a leader without a lease hears from a quorum before it gives a follower a read index
+// (invariant I23, thesis §6.4). [History.Served] seldom detects a wrong quorum, because the read is stale only if a
+// second leader exists at that moment.
 //
-// A stale read needs a second leader at the right moment, so [History.Served] seldom detects a wrong quorum. This
-// checker tests every read index that a follower gets without a lease. A voter counts if its recorded incarnation has
-// answered a round that was first sent after the request. The requesting follower counts through its request, unless
-// it was rolled back behind the index that it acknowledged to the leader.
+// A voter counts if it has answered a heartbeat sent after the request, and has the data directory that the
+// configuration records. The requesting follower also counts, unless it has lost entries that it had acknowledged.
 func (h *History) readQuorum(s *step) {
 	for _, msg := range s.received {
 		b, ok := msg.Body.(*message.HeartbeatReply)
@@ -45,12 +44,16 @@ func (h *History) readQuorum(s *step) {
 
 // rounds records a leader's heartbeat rounds, and the replies and read index requests of its followers.
 type rounds struct {
-	sent     uint64 // the newest round sent
-	answers  []roundAnswer
-	requests map[readRequestID]readRequest // never ranged over
+	// sent is the highest round number in any heartbeat that the leader has sent.
+	sent    uint64
+	answers []roundAnswer
+	// requests holds the followers' read index requests. Don't iterate over the map, because its random order would
+	// make runs nondeterministic.
+	requests map[readRequestID]readRequest
 }
 
-// roundAnswer is the newest round that one incarnation of a follower has answered.
+// roundAnswer is the newest heartbeat round that a follower has answered. A follower with a new data directory gets a
+// separate record.
 type roundAnswer struct {
 	from  raft.Incarnation
 	round uint64
@@ -61,11 +64,15 @@ type readRequestID struct {
 	id   uint64
 }
 
-// readRequest records the state when a follower first sent a read index request.
+// readRequest records the follower's last index and the leader's heartbeat round at the time when the follower first
+// sent a read index request.
 type readRequest struct {
-	from  raft.Incarnation
-	last  raft.Index // the follower's last index
-	after uint64     // the leader's newest round
+	from raft.Incarnation
+	// last is the follower's last log index when it sent the request.
+	last raft.Index
+	// after is the leader's newest heartbeat round at the time of the request. Only replies to later rounds confirm the
+	// read.
+	after uint64
 }
 
 func (r *rounds) noteAnswer(from raft.Incarnation, round uint64) {
@@ -86,12 +93,14 @@ func (r *rounds) noteRequest(m *Member, id uint64) {
 	}
 }
 
-// confirmed checks that a quorum confirmed the reply to a read index request, in the configuration before or after
-// the step.
+// confirmed checks that the leader has heard from a quorum since the read index request q was sent. If the leader's
+// configuration has just changed, a quorum of the old or the new configuration is enough.
 func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	quorum := func(c *raft.Configuration, withAsker bool) bool {
 		return Quorum(c, func(id raft.PeerID) bool {
-			listed := func(n raft.Incarnation) bool { // a move may have changed the incarnation since
+			// A data directory's ID (its incarnation) changes when the member moves to another address. Either n or the
+			// configuration may have the newer ID, so compare in both directions.
+			listed := func(n raft.Incarnation) bool {
 				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
 			}
 			answered := func(a roundAnswer) bool { return a.round > q.after && listed(a.from) }
@@ -113,7 +122,8 @@ func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	h.ReadsAtOnce++
 }
 
-// matchOf returns the leader's match index for one incarnation of a follower.
+// matchOf returns the leader's match index for a follower. It returns 0 if the leader knows that follower under another
+// incarnation (data directory ID).
 func matchOf(leader *core.Status, of raft.Incarnation) raft.Index {
 	for i := range leader.Peers {
 		if p := &leader.Peers[i]; p.ID == of.ID && p.Incarnation == of.Number {

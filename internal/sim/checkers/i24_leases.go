@@ -1,10 +1,10 @@
 package checkers
 
-// leases is I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later term. A paused member
-// may learn late that it has won an earlier term, which is harmless.
+// leases checks invariant I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later term. A
+// paused member may learn late that it has won an earlier term, which is harmless.
 //
-// The checker tests for a lease as the member's users would, with the published state and the member's own clocks. A
-// paused or suspended member has published nothing new, but its clocks have moved on.
+// The checker tests for a lease as a reader would: it compares the member's last known lease with the member's own
+// clocks. So a lease can expire even while its member is paused or suspended.
 func (h *History) leases(s *step) {
 	const name = "I24 leases"
 	if s.becomesLeader() {

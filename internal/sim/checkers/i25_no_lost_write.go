@@ -2,9 +2,9 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// noLostWrite is I25 (§5.4): committed entries are durable. At the end of a run, every write that
-// was ever acknowledged to a client is on the disk of every member, at the index where it was
-// acknowledged. Only writes that no surviving member held when the peers were reset are exempt.
+// noLostWrite checks invariant I25 (§5.4): committed entries are durable. At the end of a run, every acknowledged write
+// must be on every member's disk, at the index that its client was told. The only exception is a forced recovery
+// (ResetPeers), which loses the writes that no survivor had.
 func (h *History) noLostWrite(group []*Member) {
 	for _, o := range h.ops {
 		if !o.Write || o.Chunk || o.Fate != Acked || o.Lost {

@@ -2,13 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// Loaded is I26 (§7): the snapshot replaces all entries up through its last included index.
+// Loaded checks a state that was loaded from a snapshot (invariant I26, §7). The state must equal the result of
+// applying the committed log, and the snapshot's index, term and configuration must match that log.
 //
-// So the state that is restored from it must be the state after applying those entries, which the
-// checker computes from the committed log. The index, term and configuration that the snapshot
-// names must be true as well.
-//
-// A state machine that keeps its state itself may be ahead: at is the last entry in its state.
+// The index argument is the last entry that the state includes. It may be beyond the snapshot if the state machine
+// persists its own state.
 func (h *History) Loaded(m *Member, meta raft.SnapshotMeta, at raft.Index, got *State) {
 	h.described(m, meta)
 	if !m.Witness {
@@ -16,21 +14,25 @@ func (h *History) Loaded(m *Member, meta raft.SnapshotMeta, at raft.Index, got *
 	}
 }
 
-// Cell is the value of one key: the serial of the last write, and its index.
+// Cell is the value of one key in the simulated state machine: the serial number and log index of the last command that
+// wrote to the key.
 type Cell struct {
 	Serial uint64
 	Index  raft.Index
 }
 
-// State is the state of the replicated state machine: a hash of all commands in order, and a cell
-// for each key.
+// State is the content of the simulated state machine: a hash of all applied commands in order, and the value of each
+// key.
 type State struct {
-	Hash     uint64
-	Cells    []Cell
-	sessions sessions // set only in the states that the checker computes
+	Hash  uint64
+	Cells []Cell
+	// sessions is the table of client sessions. It is set only in the expected states that the checkers compute, not in
+	// a member's state.
+	sessions sessions
 }
 
-// Apply carries out a command. It writes to no cell if the key is [SessionKey].
+// Apply adds a command to the state's hash, and stores it as the key's value. For [SessionKey] it only updates the
+// hash.
 func (s *State) Apply(key int, serial uint64, at raft.LogID) {
 	s.Hash = Mix(Mix(s.Hash^uint64(at.Index)) ^ Mix(uint64(at.Term)) ^ serial)
 	if key != SessionKey {
@@ -67,9 +69,9 @@ func (h *History) StateAt(i raft.Index) State {
 	return want
 }
 
-// described checks that a snapshot's last entry was committed, and that it has the newest
-// configuration and the latest time up to there. The time is a part of the state, which a witness
-// does not have.
+// described checks a snapshot's metadata against the committed log. The snapshot's last entry must be committed, and
+// its configuration and timestamp must be the latest ones as of that entry. The timestamp is not checked on a witness,
+// which has no state machine to track it.
 func (h *History) described(m *Member, meta raft.SnapshotMeta) {
 	i := meta.Last.Index
 	h.Check(i > 0 && i <= h.Commit() && h.committed[i-1].term == meta.Last.Term,

@@ -52,10 +52,11 @@ func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 	m.newestSnapshot = max(m.newestSnapshot, meta.Last.Index)
 }
 
-// SnapshotRecovered checks the newest snapshot that a member finds after a restart. It must be at
-// least as new as any that was durable, and the log must begin at or before the entry after it.
+// SnapshotRecovered checks the snapshot from which a member restarts. It must be at least as new as any snapshot that
+// was durable, and there must be no gap between it and the log.
 //
-// A damaged snapshot is skipped, and the member then lacks state. Its log may still be reset to the skipped snapshot.
+// Neither rule applies if a snapshot was damaged. passedOver is the damaged snapshot that the member skipped. The
+// member is still allowed to reset its log to that snapshot's index.
 func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
 	i := meta.Last.Index
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",
@@ -64,7 +65,8 @@ func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMet
 	h.Check(damaged || m.Durable.base <= i, "I27 snapshots never go back",
 		"m%d restarts with a log that begins after %d, and a snapshot at %d", m.Index, m.Durable.base, i)
 	if had := m.newestSnapshot; i < had && m.Durable.chain(had) != h.committed[had-1].chain {
-		h.forgets(m) // only the damaged snapshot had these entries
+		// The member has lost entries: they were in its damaged snapshot, and are not in its log.
+		h.forgets(m)
 	}
 	m.newestSnapshot, m.snapshots = i, []raft.LogID{meta.Last, passedOver.Last}
 }

@@ -5,12 +5,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// recoveryIsPrefix is I28, what §5 calls stable storage: a store recovers everything that was
-// durable, and a prefix of the writes that were in flight.
+// recoveryIsPrefix checks invariant I28, stable storage (§5): after a crash, a store has all durable writes and a
+// prefix of the writes that were in flight.
 //
-// The checker applies the writes in flight part by part to its copy of the durable log, until it
-// equals what was recovered. So there is never a gap, an entry that was not appended, or one that
-// was durably truncated. Compacted entries may reappear, except for those that a reset removed.
+// The checker replays the in-flight writes piece by piece on its copy of the durable log. At some point the copy must
+// equal the recovered log. Compacted entries may reappear, unless they were removed by resetting the whole log to a
+// snapshot.
 func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Write) {
 	could := m.Durable.Copy()
 	same := func() bool {

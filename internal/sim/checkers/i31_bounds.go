@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bounds is I31: everything that may pile up has a limit, and stays within it. The status after each step is compared
-// with the run's randomly chosen limits.
+// bounds checks that the member's pending reads and commands, entry cache and replication windows stay within their
+// configured limits (invariant I31).
 func (h *History) bounds(s *step) {
 	o, a := &h.limits, &s.after
 	largest := CommandHead + h.valueBytes + 1024
@@ -34,8 +34,8 @@ func (h *History) bounds(s *step) {
 // machines, however often they come and go, and whatever they send.
 func (h *History) Remembers(m *Member, z core.Sizes) {
 	n := len(h.members)
-	// Allow for two replication windows: a leader may send a second window if the member's disk hangs during a snapshot
-	// install.
+	// Up to two replication windows of messages may be waiting for the member's disk. The leader may send the second
+	// window if that disk hangs during a snapshot install.
 	windows := 2 * h.limits.Replication.WindowMessages
 	for _, x := range []struct {
 		what     string
@@ -84,8 +84,8 @@ func (h *History) Bytes(m *Member) (sum int) {
 	return sum
 }
 
-// quiescent is the other half of I31. At the end of a run nothing is in flight, so every count must
-// be back to zero, and every operation must be answered (I21).
+// quiescent checks that nothing has leaked by the end of a run (invariants I31 and I21). All counters of pending and
+// in-flight work must be zero, and every client operation must have been answered.
 func (h *History) quiescent(group []*Member) {
 	for _, m := range group {
 		a := &m.Status

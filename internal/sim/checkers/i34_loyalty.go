@@ -8,19 +8,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// heartbeat is the last heartbeat that a member received from a leader that is not blocked. It is zero if there is
-// none.
+// heartbeat records the last heartbeat that a member received from its leader. It is zero if there was none, or if the
+// leader has reported that it can't make progress.
 type heartbeat struct {
 	life uint64
 	term raft.Term
 	at   time.Duration
 }
 
-// Hears records a message that a member is about to get.
+// Hears is called for each message that a member is about to receive. It records the time of the leader's heartbeats.
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // such a heartbeat lacks the life ID, and does not count
+	// Ignore a heartbeat in an older protocol version than its sender supports. It lacks the ID of the sender's group
+	// (the life ID), so it does not count as contact with the leader.
+	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked:
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
 	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:
@@ -28,18 +30,20 @@ func (h *History) Hears(m *Member, msg *raft.Message) {
 	}
 }
 
-// HearsHost records a Host heartbeat that counts as a heartbeat from the member's leader.
+// HearsHost records a process-level heartbeat from the node.Host that runs m's leader. It counts as a heartbeat from
+// that leader.
 func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
 
-// Disconnected records that a member was told of a broken stream.
+// Disconnected records that the member was told of a broken connection. The member may then support an election despite
+// a recent heartbeat.
 func (m *Member) Disconnected() { m.heartbeat = heartbeat{} }
 
-// loyalty is the part of I34 that holds under any faults: there is no election while a majority hears the leader. An
-// election needs the pre-votes of a majority. So it is enough to check that no follower requests or grants a pre-vote
-// within the suspicion timeout after a heartbeat. Leadership transfers are exempt.
+// loyalty checks that there is no election while a majority hears the leader, under any faults (invariant I34). An
+// election needs a majority of pre-votes. So it is enough to check that no follower requests or grants a pre-vote
+// within Options.SuspicionTimeout of its leader's last heartbeat. Leadership transfers are exempt.
 func (h *History) loyalty(s *step) {
 	last := s.m.heartbeat
-	// The member's clock may be 10% fast.
+	// Use only 90% of the timeout, because the member's clock may run 10% fast.
 	least := cmp.Or(h.limits.SuspicionTimeout, h.limits.ElectionTimeout) * 9 / 10
 	if !s.singleInput || s.after.Leader == "" || last.life != s.m.Life || last.term != s.after.Term ||
 		h.Now-last.at >= least {

@@ -7,41 +7,44 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Staged is I36, about restoring a backup into a running group, which the paper does not have: the
-// backup replaces the state on every member at the same entry if all of it arrived and is sound,
-// and otherwise on none. That entry has a higher index than the backup.
+// Staged checks that restoring a backup into a running group is atomic (invariant I36). A complete and valid backup
+// replaces the state on every member at the same log index, which is above the backup's own last index. Any other
+// backup changes no member's state.
 //
-// The chunks of a backup are log entries, so the checker knows from the committed log which state
-// must result. After each batch with a chunk it compares the state of the member with that.
+// A backup is replicated in chunks, as log entries. Staged is called after a member has applied such an entry, and
+// compares the member's state with the state that the committed log must produce.
 func (h *History) Staged(m *Member, applied raft.Index, got *State) {
 	h.equivalent(m, applied, got)
 }
 
-// restores tracks the restores that the committed backup chunks must produce on every member.
+// restores tracks the attempts to restore a backup into the running group. It derives from the committed log which
+// attempts must take effect.
 type restores struct {
-	// known holds the state in each restore's backup, by ID. It is nil for a damaged backup.
+	// known maps the ID of each attempt to restore a backup to the state in that backup. The value is nil for a damaged
+	// backup.
 	known map[uint64]*State
 
-	// takenAt holds the last index of each restore's backup, by ID.
+	// takenAt maps the ID of each attempt to restore a backup to the log index at which that backup was taken.
 	takenAt map[uint64]raft.Index
 
 	staging bool
 	id      uint64
 	next    uint32
-	// done is the ID of the last restore that took effect.
+	// done is the ID of the last successful attempt to restore a backup.
 	done uint64
 	list []*Restored
 
 	// refused holds the IDs of the restores that were reported as having no effect.
 	refused map[uint64]bool
 
-	// unreadable lists the restores whose backups the state machine can't read.
+	// unreadable lists the IDs of the attempts to restore a backup that the state machine can't read.
 	unreadable []uint64
 }
 
-// Restored is a restore that took effect.
+// Restored describes a backup that was successfully restored into the running group.
 type Restored struct {
-	Index raft.Index // index of the last chunk
+	// Index is the log entry with the backup's last chunk, at which the backup replaced the state.
+	Index raft.Index
 	ID    uint64
 	State State
 }
@@ -53,7 +56,7 @@ func (s *State) clone() State {
 // Backup records the state in the backup of a restore that is about to begin. s is nil for a damaged backup.
 func (h *History) Backup(id uint64, s *State) { h.restores.known[id] = s }
 
-// TakenAt records the last index of the backup of a restore that is about to begin.
+// TakenAt records the log index at which a backup was taken. id identifies the upcoming attempt to restore that backup.
 func (h *History) TakenAt(id uint64, last raft.Index) {
 	if h.restores.takenAt == nil {
 		h.restores.takenAt = map[uint64]raft.Index{}
@@ -61,13 +64,14 @@ func (h *History) TakenAt(id uint64, last raft.Index) {
 	h.restores.takenAt[id] = last
 }
 
-// Unreadable records that the state machine can't read the backup of a restore. No chunk of that backup may be
-// committed.
+// Unreadable records that the restore with the given ID uses a backup that the state machine can't read. No part of
+// that backup may be committed to the log.
 func (h *History) Unreadable(id uint64) {
 	h.restores.unreadable = append(h.restores.unreadable, id)
 }
 
-// Tried checks a trial restore. It must reject exactly the unreadable backups, and leave the state unchanged.
+// Tried checks the result of test-loading a backup on one member, which precedes restoring it on all members. The test
+// must fail exactly if the backup is unreadable, and must leave the member's state unchanged.
 func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
 	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
 		"m%d: the trial of restore %d wrongly accepts or rejects the backup: %v", m.Index, id, refusal)
@@ -77,7 +81,7 @@ func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index,
 // Restored returns the restores that took effect, in order.
 func (h *History) Restored() []*Restored { return h.restores.list }
 
-// before returns the last restore up to an index, or nil.
+// before returns the last backup that was restored at or before log index i, or nil.
 func (r *restores) before(i raft.Index) *Restored {
 	for n := len(r.list) - 1; n >= 0; n-- {
 		if r.list[n].Index <= i {
@@ -121,9 +125,11 @@ func (h *History) staged(i raft.Index, head string) {
 	}
 }
 
-// ChunkAcked checks the result of a last chunk: it is an error unless the backup took effect. Reads
-// that begin later see the backup, or a newer write. The chunk may have been sent twice, and
-// another restore may have taken effect in between.
+// ChunkAcked checks the result of the log entry that carries a backup's final chunk. The result must be a success
+// exactly if the backup was restored. Later reads must then see the backup or a newer write.
+//
+// The entry may be a retry. In that case the backup was restored at an earlier index, and another backup may have been
+// restored since.
 func (h *History) ChunkAcked(id uint64, at raft.Index, failed bool) {
 	if failed {
 		r := h.restores.before(at)
@@ -141,8 +147,8 @@ func (h *History) ChunkAcked(id uint64, at raft.Index, failed bool) {
 	}
 }
 
-// RestoreEnded checks what the proposer of a backup is told in the end: with the outcome Committed
-// the backup took effect, and with NotAppended it did not and never will.
+// RestoreEnded checks the outcome that is reported to the caller who restores a backup. Committed requires that the
+// backup has replaced the state. NotAppended requires that it has not, and never will.
 func (h *History) RestoreEnded(id uint64, o raft.Outcome) {
 	took := slices.ContainsFunc(h.restores.list, func(r *Restored) bool { return r.ID == id })
 	h.Check(o == raft.Unknown || took == (o == raft.Committed), "I36 restored whole",

@@ -6,11 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// statusIsTrue is I40: what a member's status reports about others, and about its own membership, is true. Operators
-// act on it: they remove a member that lost its log, and reinstall one of another group.
-//
-// The checker knows which machines are hostile, which directories have lost entries, and which
-// machines were ever outside a committed configuration.
+// statusIsTrue checks three claims in a member's status against the simulator's records (invariant I40): that a member
+// has lost its log, that a peer belongs to another group, and that the member itself was removed. The claims must be
+// true, because operators remove or reinstall members based on them.
 func (h *History) statusIsTrue(s *step) {
 	const name = "I40 status tells the truth"
 	for i := range s.after.Peers {
@@ -30,7 +28,8 @@ func (h *History) statusIsTrue(s *step) {
 	}
 }
 
-// forgets records that a member's data directory has lost entries, but kept its incarnation.
+// forgets records that a member's data directory has lost log entries although the directory's ID (its incarnation) is
+// unchanged.
 func (h *History) forgets(m *Member) {
 	h.forgetful = append(h.forgetful, raft.Incarnation{ID: m.ID, Number: m.Durable.Hard.Incarnation})
 }
@@ -41,7 +40,7 @@ func (h *History) forgot(id raft.PeerID, incarnation uint64) bool {
 	})
 }
 
-// leaves records the machines that a committed configuration lacks.
+// leaves adds to h.absent every machine that is not a member of the committed configuration c.
 func (h *History) leaves(c *raft.Configuration) {
 	for _, m := range h.members {
 		if _, member := c.Peer(m.ID); !member && !slices.Contains(h.absent, m.ID) {

@@ -8,16 +8,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sessionsOnce is I42 (§8, thesis §6.3): if a server receives a command whose serial number has
-// already been executed, it responds immediately without re-executing the request.
+// sessionsOnce names invariant I42 (§8, thesis §6.3): if a server receives a command whose serial number has already
+// been executed, it responds immediately without re-executing the request.
 //
-// The checker follows the sessions in the committed log, with a table of its own that is as plain
-// as possible. So it knows which entries take effect. The others must not change any state (I26,
-// I30), and their callers must get the answer of the first. A command may take effect again only if
-// a restored backup has undone it, and never after it was reported as not appended.
+// The checker builds its own simple session table from the committed log, so it knows which entries are duplicates. A
+// duplicate must not change the state, and must return the original command's result. A command may take effect again
+// only if a restored backup has undone it. It must never take effect after it was reported as not appended.
 const sessionsOnce = "I42 sessions apply once"
 
-// The limits of the simulated members are low, so that sessions expire.
+// MaxSessions and MaxAnswers limit the client sessions and cached results that a simulated member keeps. They are low,
+// so that sessions often expire.
 const (
 	MaxSessions = 3
 	MaxAnswers  = 5
@@ -105,7 +105,8 @@ func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 	return effect
 }
 
-// sessionCommands tracks the commands that clients sent in sessions, by serial.
+// sessionCommands tracks the outcomes of the commands that clients sent in sessions. Its maps are keyed by a command's
+// unique serial number.
 type sessionCommands struct {
 	// now is the session table at the commit index.
 	now sessions
@@ -132,7 +133,8 @@ func (h *History) commitSessionEntry(x *commitment, i raft.Index) {
 	v.effect[serial] = i
 }
 
-// SessionAnswered checks the result of a session entry whose command has the given serial.
+// SessionAnswered checks the answer to a command of a client session. Even for a retry, the answer must have the result
+// and the index of the entry at which the command took effect.
 func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any) {
 	x := &h.committed[o.At.Index-1]
 	h.Check(x.session != nil && x.term == o.At.Term, sessionsOnce, "entry %v has no command", o.At)
@@ -142,13 +144,15 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
-	if at == o.At && o.Member.Status.Role == core.Leader { // a caller on a follower may get its result after later callers
+	// Modify the result, as a caller might, to test that retries don't get the modified value. Do that only for the
+	// original command on the leader: on a follower, a retry may already have received the same pointer.
+	if at == o.At && o.Member.Status.Role == core.Leader {
 		spoil(value)
 	}
 }
 
-// ResultLost checks a command that is reported as applied, but without its result. That is allowed only if the result
-// has no encoding, or if a state machine that persists its own state has restarted.
+// ResultLost checks a session command that is reported as applied, but whose cached result is lost. That is allowed
+// only if the result can't be serialized, or if a state machine that persists its own state has restarted.
 func (h *History) ResultLost(o *Op, serial uint64) {
 	h.Check(h.committed[o.At.Index-1].effect != 0, sessionsOnce,
 		"command %d at %d is reported as applied, and has not taken effect", serial, o.At.Index)
@@ -156,8 +160,8 @@ func (h *History) ResultLost(o *Op, serial uint64) {
 		"the result of command %d at %d is lost", serial, o.At.Index)
 }
 
-// Replayed checks what a reader of the log is told about an applied entry: whether the state
-// machine got its command, and whether it replaced the state.
+// Replayed checks two facts that a member reports about the applied entry i to readers of its log: whether the entry
+// was applied as a command, and whether it replaced the state with a backup.
 func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 	x, r := &h.committed[i-1], h.restores.before(i)
 	h.Check(command == (x.serial != 0 || x.effect == i) && replaces == (r != nil && r.Index == i),
@@ -165,15 +169,16 @@ func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 		command, replaces)
 }
 
-// SessionExpired checks that a session is reported as expired only if it really has expired, or if the client has said
-// that it would not repeat the command.
+// SessionExpired checks a command that failed because its session is said to have expired. The entry must have had no
+// effect. If the client is still waiting for the command, the session must really have expired.
 func (h *History) SessionExpired(o *Op, waits bool) {
 	x := &h.committed[o.At.Index-1]
 	h.Check(x.effect == 0 && !(waits && x.inSession), sessionsOnce,
 		"the session of the command at %v is reported as expired, and is not", o.At)
 }
 
-// SessionGivenUp checks and records the final outcome that a command's client is told.
+// SessionGivenUp records the outcome with which a client stops retrying a session command. If the outcome is
+// NotAppended, the command must not have taken effect, and must not do so later.
 func (h *History) SessionGivenUp(serial uint64, o raft.Outcome) {
 	if o == raft.NotAppended {
 		h.Check(h.sessionCommands.effect[serial] == 0, sessionsOnce,

@@ -9,11 +9,12 @@ import (
 
 const staleness = "I43 bounded staleness"
 
-// MayBeStale is I43: a read that allows a staleness of d sees everything that was acknowledged anywhere up to d before
-// it began. The caller computes that moment, since, from the rate of the reader's clock.
+// MayBeStale marks o as a read with bounded staleness (invariant I43). Such a read need only see the entries that were
+// committed by the given time. The caller computes that time from the allowed staleness and the rate of the reader's
+// clock.
 //
-// The checker demands a little more: everything that any leader had committed by then. MayBeStale itself checks
-// nothing. It sets the bounds that the checkers of I20 and I23 apply to the read.
+// MayBeStale only sets the bounds, which [History.Read] and [History.Served] check later. They are slightly stricter
+// than the API, which promises only acknowledged writes.
 func (h *History) MayBeStale(o *Op, since time.Duration) {
 	o.Stale, o.Floor = true, 0
 	o.Committed = raft.Index(sort.Search(len(h.committed), func(i int) bool {

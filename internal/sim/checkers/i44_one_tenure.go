@@ -2,10 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// TenureBegins is I44: work that only the leader may do is never done by two members at a time. The
-// context of such work begins and ends with the lease of its member, see node.WhileLeading.
+// TenureBegins is called when a member starts leader-only work, as with node.WhileLeading. It checks that no other
+// member is still doing such work (invariant I44).
 //
-// A paused member can't end its work. The work counts as ended once the lease has expired on that member's clocks.
+// A paused member can't stop its work, so the work counts as ended once that member's lease has expired on its own
+// clocks.
 func (h *History) TenureBegins(by *Member) {
 	for _, m := range h.members {
 		h.Check(m == by || !m.Tenure || !m.holdsLease(), "I44 one tenure at a time",
@@ -13,14 +14,15 @@ func (h *History) TenureBegins(by *Member) {
 	}
 }
 
-// toldLeads is the term that a state machine believes its member leads, or 0.
+// toldLeads records the term of the last OnLeaderStart call to a member's state machine. The term is 0 after
+// OnLeaderStop.
 type toldLeads struct {
 	life uint64
 	term raft.Term
 }
 
-// ToldLeads checks a call of an fsm.LeaderWatcher; term 0 is OnLeaderStop. The two calls alternate,
-// and OnLeaderStart comes when an entry of a term that the member has won is applied.
+// ToldLeads checks a call of the state machine's OnLeaderStart or, if term is 0, of its OnLeaderStop. The two must
+// alternate. OnLeaderStart requires that the member has won the term, and has just applied an entry of that term.
 func (h *History) ToldLeads(m *Member, term raft.Term, applied raft.Index) {
 	const name = "I44 one tenure at a time"
 	started := m.told.life == m.Life && m.told.term != 0

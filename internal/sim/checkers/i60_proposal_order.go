@@ -16,11 +16,11 @@ func (h *History) Proposed(o *Op) {
 	o.turn = o.Member.proposals.count
 }
 
-// loggedInOrder is I60: the commands that a member was given since its start are committed in that
-// order, as far as they are committed at all.
+// loggedInOrder checks invariant I60: commands that were proposed at one member, with no restart in between, are
+// committed in the order of their proposal, if at all.
 //
-// Each command is compared with the member's previous committed command, unless that previous command was lost together
-// with a majority.
+// It compares o with the member's previous committed command, unless a forced recovery (ResetPeers) has discarded that
+// command.
 func (h *History) loggedInOrder(o *Op, i raft.Index) {
 	p := &o.Member.proposals
 	if last := p.logged; last != nil && last.Life == o.Life && last.Logged != 0 && last.Logged < i {

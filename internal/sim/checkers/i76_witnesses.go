@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants of docs/internals/decisions/0026-witnesses.md. Their checkers rely on whether each machine was
-// started as a witness, and on their own copies of the logs.
+// These constants name the invariants about witnesses; see docs/internals/decisions/0026-witnesses.md. The checkers use
+// the simulator's own records of the logs and of which machines are witnesses, not the members' reports.
 const (
 	rebuilds = "I76 every majority can rebuild the state"
 	NoState  = "I77 a witness is no source of state"
@@ -31,12 +31,12 @@ func (h *History) witnesses(s *step) {
 	h.leadsBriefly(s)
 }
 
-// majoritiesRebuild is I76: every majority of the committed voters that has kept its data can rebuild every committed
-// entry. The majority's longest log reaches the last committed entry (I9). If that log is the witness's, another member
-// of the majority must have the entries that the witness has discarded, in its log or in its state.
+// majoritiesRebuild checks invariant I76: any majority of the voters that has lost no data can rebuild every committed
+// entry.
 //
-// So the witness must not form a majority with full voters that lack those entries. In a joint configuration the check
-// covers the new voters, which are about to decide alone. The old voters can no longer decide alone.
+// A witness has no state machine, so it can't supply the entries that it has compacted away. Every majority with the
+// witness must therefore include a regular voter that has those entries, in its log or in a snapshot. In a joint
+// configuration the rule applies to the new voters, because the old voters can no longer decide alone.
 func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	for _, w := range h.members {
 		if !w.Witness || !h.keptData(k, w) {
@@ -44,7 +44,9 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		}
 		base := w.Current.base
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
-			base = max(base, i) // a restart resets the log
+			// The witness's log does not match its newest snapshot, so a restart would discard the log up to that
+			// snapshot.
+			base = max(base, i)
 		}
 		cutOff := func(id raft.PeerID) bool {
 			m := h.member(id)
@@ -58,19 +60,21 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	}
 }
 
-// keptData reports whether a voter has the incarnation that k records, and every entry that it acknowledged.
+// keptData reports whether a voter still has the data directory that configuration k records for it, with every entry
+// that it has acknowledged.
 func (h *History) keptData(k *raft.Configuration, m *Member) bool {
 	incarnation := m.Durable.Hard.Incarnation
 	return incarnation != 0 && Same(incarnation, Listed(k, m.ID)) && !h.forgot(m.ID, incarnation)
 }
 
-// stores reports whether a member's disk has the committed entries up to i, which is not 0.
+// stores reports whether a member's disk has the committed entries up to index i. The index must not be 0.
 func (h *History) stores(m *Member, i raft.Index) bool {
 	return h.durableChain(m, i) == h.committed[i-1].chain
 }
 
-// kindsAreTrue is the first part of I77: a leader records an incarnation as a witness exactly if it runs as one.
-// Otherwise the group would count on a state that does not exist.
+// kindsAreTrue checks that a leader's new configuration marks a voter as a witness exactly if that voter runs as one
+// (invariant I77). Otherwise the group could rely on a witness for a copy of the state machine, which a witness does
+// not have.
 func (h *History) kindsAreTrue(s *step) {
 	k := s.m.Configuration()
 	if k == s.config || s.after.Role != core.Leader {
@@ -84,8 +88,8 @@ func (h *History) kindsAreTrue(s *step) {
 	}
 }
 
-// givesNoState is the second part of I77: a witness offers no snapshot, appends no command, and holds no lease. Its
-// snapshots have only metadata; see [History.Published].
+// givesNoState checks that a witness, which has no state machine, never offers a snapshot, accepts a command as leader,
+// or holds a lease (invariant I77). [History.Published] checks that its snapshots contain only metadata.
 func (h *History) givesNoState(s *step) {
 	if !s.m.Witness {
 		return
@@ -98,7 +102,7 @@ func (h *History) givesNoState(s *step) {
 	h.Check(!s.m.holdsLease(), NoState, "m%d holds a lease", s.m.Index)
 }
 
-// appends reports whether the member, as leader, has appended an entry for which such returns true.
+// appends reports whether the member, as leader, has just appended an entry that satisfies the predicate.
 func (s *step) appends(such func(raft.Entry) bool) bool {
 	return s.after.Role == core.Leader && slices.ContainsFunc(s.out.Write.Entries,
 		func(e raft.Entry) bool { return e.Term == s.after.Term && such(e) })
@@ -108,21 +112,21 @@ func proposed(e raft.Entry) bool {
 	return e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
 }
 
-// limited reports whether a witness's log limit applies to an entry. It does not apply to the entry that aborts a
-// restore.
+// limited reports whether a leader must refuse to append e while a witness's log is full. That holds for all proposed
+// entries, except one that aborts the restore of a backup.
 func limited(e raft.Entry) bool {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
 }
 
-// InEveryMajority reports whether every majority of the voters includes a voter for which such returns true. With an
-// even number of voters, half of them are enough.
+// InEveryMajority reports whether every majority of the voters includes at least one voter that satisfies the
+// predicate. That is the case if at least half of the voters satisfy it.
 func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }
 
-// StoredInEveryMajority returns the last committed index that, in every majority, some full voter has on disk. A voter
-// counts only if it has kept its data.
+// StoredInEveryMajority returns the highest committed index such that every majority includes a non-witness voter with
+// that entry on disk. Voters that have lost data don't count.
 func (h *History) StoredInEveryMajority() raft.Index {
 	k, i := h.Members(), h.Commit()
 	has := func(id raft.PeerID) bool {
@@ -140,8 +144,9 @@ func (h *History) BytesAfter(m *Member, i raft.Index) int {
 	return m.bytesFrom(max(i, m.Current.base) + 1)
 }
 
-// relaysAreTrue is the part of I79 about messages: only a witness relays, and only committed entries. A voter that
-// answers a relay must have the committed entries on its disk, up to the index that it reports.
+// relaysAreTrue checks the Relay messages, with which a witness forwards entries to a voter that lacks them (invariant
+// I79). Only a witness may send them, and only with committed entries. A voter that replies must have the committed
+// entries on disk, up to the index that it reports.
 func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 	switch b := msg.Body.(type) {
 	case *message.Relay:
@@ -154,11 +159,13 @@ func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 	}
 }
 
-// sizeError is how much a log may underestimate the size of a range of entries: one 256 KiB step at each end.
+// sizeError is how much a log may underestimate the size of a range of entries. A log tracks sizes with a granularity
+// of 256 KiB, and can be off by that much at each end of the range.
 const sizeError = 2 * 256 << 10
 
-// reportsItsLog is the first part of I78: a witness reports the size of the entries that it keeps to its leader. It may
-// leave out an entry if every majority includes a full voter that has ever stored that entry.
+// reportsItsLog checks that a witness's heartbeat reply does not understate how many bytes of entries the witness must
+// retain (invariant I78). An entry need not be counted once every majority includes a non-witness voter that has stored
+// it.
 func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.HeartbeatReply)
 	if !ok || !m.Witness || b.Round == 0 { // a reply with round 0 only reports the term
@@ -190,8 +197,9 @@ type witnessReport struct {
 	match raft.Index // the witness's match index, at most the commit index
 }
 
-// stopsAtLimit is the second part of I78: a leader accepts no command while two conditions hold. The witness reports
-// that its log has reached its limit, and the witness has a committed entry that the full voters of some majority lack.
+// stopsAtLimit checks that a leader accepts no command while a witness reports that its log is full (invariant I78).
+// The leader is exempt if the witness could discard its committed entries, because every majority includes a
+// non-witness voter that has them.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -205,7 +213,9 @@ func (h *History) stopsAtLimit(s *step) {
 	}
 	if !s.leads() || !s.appends(limited) || last != s.m.witnessReport || !last.full ||
 		last.term != s.after.Term || !k.IsVoter(last.from) || h.member(last.from).LostBefore() ||
-		h.Now-last.at > h.limits.ElectionTimeout*8/10 { // the leader's clock may be fast
+		// Skip the check if the leader may already consider the witness's report outdated. The factor of 0.8 allows for
+		// a fast clock on the leader.
+		h.Now-last.at > h.limits.ElectionTimeout*8/10 {
 		return
 	}
 	h.Check(last.match == 0 || InEveryMajority(k.Voters, func(id raft.PeerID) bool {
@@ -215,8 +225,8 @@ func (h *History) stopsAtLimit(s *step) {
 	}), bounded, "m%d takes a command although the witness %s is at its limit", s.m.Index, last.from)
 }
 
-// leadsBriefly is the third part of I78: a witness transfers leadership once a full voter that may lead has
-// acknowledged its whole log.
+// leadsBriefly checks that a witness that is leader starts a leadership transfer as soon as an electable voter has
+// acknowledged the witness's whole log (invariant I78).
 func (h *History) leadsBriefly(s *step) {
 	k := s.m.Configuration()
 	if !s.m.Witness || !s.leads() || k != s.config || k.Joint() {

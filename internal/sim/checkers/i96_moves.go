@@ -1,9 +1,9 @@
 package checkers
 
-// Kept is I96: a log that several groups share keeps each group's durable data, wherever it moves that data and
-// whenever the power fails.
+// Kept checks that a log shared by several groups still has all of m's durable data (invariant I96). That must hold
+// even if the power fails while the log copies entries between segments.
 //
-// The checker gets the member's part of such a log, while no write of the member is in flight.
+// The second argument is m's part of the shared log, read while m has no write in flight.
 func (h *History) Kept(m *Member, got Shadow) {
 	d := &m.Durable
 	h.Check(got.Same(d) && got.base >= d.reset && got.base <= d.base, "I96 a move loses nothing",

@@ -9,14 +9,15 @@ import (
 // Fate is the outcome of an operation, as far as it is known.
 type Fate uint8
 
-// The fates.
+// These are the states of a client operation.
 const (
-	Open        Fate = iota // the core has not answered yet
-	Placed                  // a write has its log index; a read has its read index
-	Acked                   // the client has its result
-	NotAppended             // the write will never be committed, or the read was refused
-	Unknown                 // the write may or may not be committed
-	Fates                   // the number of fates
+	Open Fate = iota // the core has not answered yet
+	// Placed means that a write was assigned its log index, or a read its read index, but the client has no result yet.
+	Placed
+	Acked       // the client has its result
+	NotAppended // the write will never be committed, or the read was refused
+	Unknown     // the write may or may not be committed
+	Fates       // the number of fates
 )
 
 // Op is one write or read of a client. Its serial is the id by which the core knows it, and the
@@ -24,12 +25,13 @@ const (
 type Op struct {
 	Serial uint64
 	Member *Member
-	// Life is the member's Life when the operation began.
+	// Life is the member's restart counter, Member.Life, at the start of the operation.
 	Life  uint64
 	Write bool
 	// Stale is set for a read that may return an old state; see MayBeStale.
 	Stale bool
-	// Chunk is set for a write that carries a backup chunk or a session entry, not a plain command.
+	// Chunk is set if the write is not a plain command: it carries either a piece of a backup or an entry of a client
+	// session.
 	Chunk      bool
 	Key        int
 	Bytes      int // size of a write's command
@@ -38,7 +40,7 @@ type Op struct {
 	ExpectTerm raft.Term // 0 allows any term
 	Start      time.Duration
 	End        time.Duration
-	// Floor is the lowest index whose write a read may return.
+	// Floor is a lower bound for a read: the value that it returns must have been written at this log index or later.
 	Floor raft.Index
 	// Committed is the commit index when the operation began. A read index must not be lower.
 	Committed raft.Index
@@ -49,7 +51,8 @@ type Op struct {
 	Value uint64
 	// Logged is the index at which the write was committed, or 0.
 	Logged raft.Index
-	// Lost is set if the write was acknowledged, and then lost together with a majority.
+	// Lost is set if the write was acknowledged, but a forced recovery (ResetPeers) discarded it because no surviving
+	// member had it.
 	Lost bool
 	// turn is the write's position among the proposals of its member.
 	turn uint64

@@ -6,15 +6,16 @@ import "github.com/jraft-go/jraft/raft"
 type reset struct {
 	m      *Member
 	target raft.Configuration
-	kept   raft.Index // the last committed entry that survived
+	// kept is the index of the last committed entry that survived the forced recovery.
+	kept raft.Index
 }
 
-// Reset records that a member has accepted ResetPeers. Committed entries that this member lacks are lost, and no
-// remaining member may have them.
+// Reset records a forced recovery: member m has accepted ResetPeers. Committed entries that m lacks are dropped from
+// the history, and Reset checks that no remaining member has them.
 //
-// Only the following is excused: those entries are missing (I8, I9, I21), among them acknowledged
-// writes (I25); reads don't see them (I20); no leader has appended the configuration entry of the
-// reset (I5); that configuration decides without the former voters (I16).
+// From then on the checkers accept that those entries are missing from logs and reads, even if they were acknowledged.
+// They also accept the new configuration, although no leader appended it and its quorums need not overlap the old ones.
+// All other checks still apply.
 func (h *History) Reset(m *Member, target *raft.Configuration) {
 	kept := min(m.Current.Last(), h.Commit())
 	for kept > 0 && m.Current.chain(kept) != h.committed[kept-1].chain {
@@ -47,7 +48,9 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 		}
 	}
 	h.sessionCommands.now = h.StateAt(kept).sessions
-	clear(h.sessionCommands.effect) // the commands' effects may be undone
+	// Forget which session commands have taken effect. The recovery may have discarded their entries, so a retry may
+	// apply them again.
+	clear(h.sessionCommands.effect)
 }
 
 // resets reports whether e is the configuration entry of the member's forced recovery.
@@ -59,8 +62,8 @@ func (h *History) resets(m *Member, e *raft.Entry) bool {
 	return err == nil && conf.SameMembers(&h.reset.target)
 }
 
-// replaced reports whether the configuration in the parameter by comes from a forced recovery that kept the committed
-// entry at index i.
+// replaced reports whether a forced recovery (ResetPeers) imposed the given configuration, and the committed entry at
+// index i survived that recovery.
 func (h *History) replaced(i raft.Index, by *raft.Configuration) bool {
 	return h.reset != nil && i <= h.reset.kept && by.SameMembers(&h.reset.target)
 }

@@ -13,11 +13,12 @@ import (
 // Results decides what the state machine returns for a command. The types vary because sessions store each type
 // differently, and a repeated command must get the same result.
 type Results struct {
-	// Varied makes the result's type depend on the serial. Otherwise the result is the serial itself.
+	// Varied makes different commands return results of different Go types. Otherwise each command returns its own
+	// serial number.
 	Varied bool
 }
 
-// receipt is a result that survives a gob round trip unchanged.
+// receipt is a sample command result with nested fields. Encoding and decoding it with gob gives an equal value.
 type receipt struct {
 	Serial uint64
 	Parts  []float64
@@ -27,15 +28,17 @@ type receipt struct {
 // count is a result that survives a gob round trip, whatever its value.
 type count struct{ Serial uint64 }
 
-// handle has no encoding, so a session keeps it only in memory.
+// handle is a sample command result that gob can't encode, so a client session can cache it only in memory.
 type handle struct{ serial uint64 }
 
-// registerResults registers the result types with gob. It also makes gob assign their type numbers, which would
-// otherwise depend on the seeds that ran before.
+// registerResults registers the result types with gob, and encodes each once. Gob numbers types in the order of first
+// use within a process, so the encoded bytes would otherwise depend on earlier simulation runs.
 var registerResults = sync.OnceFunc(func() {
 	for _, v := range []any{&receipt{}, count{}} {
 		gob.Register(v)
-		_ = gob.NewEncoder(io.Discard).Encode(v) // a failure would lose results, which I42 reports
+		// The error can be ignored: if gob can't encode v, sessions lose their results, and the session checker reports
+		// that.
+		_ = gob.NewEncoder(io.Discard).Encode(v)
 	}
 })
 
@@ -72,8 +75,8 @@ func (r Results) Of(serial uint64) any {
 	return serial
 }
 
-// right reports whether a caller has got the result of its command. It then modifies the result, as a caller may, so
-// that the check fails for any later caller that shares the same value.
+// right reports whether got is the expected result of the command with the given serial number. It then modifies got,
+// as a real caller might. If the library wrongly gives the same memory to another caller, that caller's check fails.
 func (r Results) right(serial uint64, got any) bool {
 	ok := reflect.DeepEqual(got, r.Of(serial))
 	switch v := got.(type) {
@@ -85,16 +88,16 @@ func (r Results) right(serial uint64, got any) bool {
 	return ok
 }
 
-// spoil modifies a result that a session keeps by reference, so that a repeated command that gets the same value fails
-// its check. All callers on a member share such a value. Only the first caller may modify it, and only before any other
-// caller has it.
+// spoil modifies a result that a client session caches by reference, to test that a retry of the command never gets the
+// modified value. All callers on a member share that value, so call spoil only for the first caller, before any other
+// has received it.
 func spoil(result any) {
 	if v, ok := result.(*handle); ok {
 		v.serial++
 	}
 }
 
-// perishable reports whether the result of a command has no encoding.
+// perishable reports whether a command's result can't be serialized, so that a client session may lose it.
 func (r Results) perishable(serial uint64) bool {
 	_, is := r.Of(serial).(*handle)
 	return is

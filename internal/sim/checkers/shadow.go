@@ -24,21 +24,21 @@ type slot struct {
 	chain uint64
 }
 
-// Shadow is a checker's own copy of a member's hard state and log. It is built from the writes that
-// the member asked for.
+// Shadow is the checkers' own copy of a member's hard state and log, built from the writes that the member requested.
 //
-// A shadow has an entry at every index from 1 on. Compacted entries stay in it, and those that an
-// installed snapshot covers are copied from the committed log. I27 proves that such a snapshot is
-// durable, so no other checker needs to care.
+// A Shadow has an entry at every index from 1 on, so that most checkers can ignore compaction. Compacted entries stay
+// in it. When the member installs a snapshot, the entries that it covers are copied from the committed log;
+// snapshotsMonotonic checks that the snapshot is durable.
 type Shadow struct {
 	Hard raft.HardState
 	log  []slot // log[i] is the entry at index i+1
-	// The store may have removed the entries up to base, and must have removed those up to reset.
+	// base is the index up to which the log was compacted; the store may still have those entries. reset is the index
+	// at which a snapshot last replaced the whole log; the store must have no entries up to there.
 	base  raft.Index
 	reset raft.Index
 }
 
-// apply carries out a write as the store must.
+// apply applies a log write to this copy of the log, with the effect that a correct store would give it.
 func (s *Shadow) apply(w *logmanager.Write, committed []commitment) {
 	if w.HardState != nil {
 		s.Hard = *w.HardState
@@ -101,7 +101,7 @@ func (s *Shadow) Last() raft.Index { return raft.Index(len(s.log)) }
 // TermAt returns the term of the entry at i, which must be there.
 func (s *Shadow) TermAt(i raft.Index) raft.Term { return s.log[i-1].term }
 
-// chain returns the hash of the log up to i. It is 0 for index 0 and beyond the end.
+// chain returns a hash of the entries 1 to i. It returns 0 if i is 0 or beyond the end of the log.
 func (s *Shadow) chain(i raft.Index) uint64 {
 	if i == 0 || int(i) > len(s.log) {
 		return 0
