@@ -22,11 +22,13 @@ const (
 // waitLimit is the timeout of await. It is several times as long as any recovery takes.
 const waitLimit = 60 * election
 
-// position identifies a log index in the history with a given life ID.
+// position identifies a log entry even if operator mistakes have forked the group. It combines the log index with the
+// life ID, the random ID that a group gets each time it is bootstrapped.
 type position struct {
 	life  uint64
 	index raft.Index
-	// recovered is true on the machines in world.forked, whose history differs from that of the old majority.
+	// recovered is true for the log of a group that was forcibly recovered with ResetPeers. The excluded majority may
+	// have other entries at the same indexes.
 	recovered bool
 }
 
@@ -44,9 +46,9 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 	w.Fail(invariant, b.String())
 }
 
-// checkApplied checks I45 when m applies a command. The command must have the same predecessor on every member, so
-// that no state mixes two histories, whatever life IDs the members have. Members with the same life ID must also have
-// the same command at each index. From here on the command counts as acknowledged.
+// checkApplied checks that the logs of separately bootstrapped groups never mix (invariant I45). Every member that
+// applies the command must have applied the same command just before it. Members of the same group must also apply the
+// same command at each index. checkApplied then records the command as acknowledged.
 func (w *world) checkApplied(m *machine, command uint64) {
 	at := position{m.state.Configuration.Life, m.state.Last.Index, slices.Contains(w.forked, m)}
 	last := uint64(0)
@@ -75,8 +77,8 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 	}
 }
 
-// checkUnited checks I49: even if a group has had several life IDs, no member may reject another member of that group
-// as mismatched.
+// checkUnited checks that m does not mistake a member of its own group for a member of another group (invariant I49).
+// That must hold even if a downgrade and upgrade have changed the group's random ID.
 func (w *world) checkUnited(m *machine) {
 	if w.united {
 		refused := m.member.Status().MismatchedPeers
@@ -95,8 +97,8 @@ func (w *world) awaitLeader(life uint64) *machine {
 	return w.leader(life)
 }
 
-// awaitWhole waits until every voter counts toward the quorum with its current incarnation, and applies new commands.
-// It returns the configuration.
+// awaitWhole waits until the group has fully recovered: every voter counts toward the quorum, and applies new commands.
+// It returns the leader's configuration.
 func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	var command uint64
 	w.await(makesProgress, "every voter counts, and applies commands", func() bool {
@@ -113,8 +115,8 @@ func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	return conf
 }
 
-// recover checks the state of the group after a mistake, and repairs it as the runbook says. The parameter before is
-// the configuration before the mistake. It reports whether the group works again.
+// recover checks the group after an operator's mistake, and repairs it by the documented procedure. Its argument is the
+// configuration from before the mistake. It reports whether the group works again.
 func (w *world) recover(before *raft.Configuration) bool {
 	w.calm()
 	w.pass(3 * election)
@@ -157,13 +159,16 @@ func (m *machine) unexplained() bool {
 		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
 
-// rebuildOthers wipes and restarts the voters whose life ID differs from the given one, and permanently stops the
-// machines that are not voters of that group.
+// rebuildOthers resolves a fork in favor of the group with the given life ID, the random ID that a group gets at
+// bootstrap. It wipes and restarts those of the group's voters that have another life ID, and permanently stops all
+// machines that are not its voters.
 func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // any other machine never contacts the leader
+			// Learners, and machines that have not joined any group, never request votes, so the leader can't learn of
+			// them.
+			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner
 			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
 				"a lone founder serves beside its old group")
 			m.gone = true

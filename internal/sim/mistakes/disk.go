@@ -17,9 +17,10 @@ type snapshot struct {
 
 // disk is a data directory. A write is durable whole, or not at all.
 type disk struct {
-	hard     raft.HardState
-	base     raft.LogID
-	entries  []raft.Entry // after base
+	hard raft.HardState
+	base raft.LogID
+	// entries holds the log from index base.Index+1 on.
+	entries  []raft.Entry
 	snapshot snapshot
 	record   discovery.Record
 }

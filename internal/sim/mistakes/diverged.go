@@ -10,8 +10,9 @@ import (
 
 const noDivergedSnapshots = "I73 a diverged state does not spread"
 
-// RunDiverged simulates a group in which only a diverged member could bring a majority up to date. Later the operator
-// copies that member's state to others by hand. It returns how often each event occurred.
+// RunDiverged tests that a corrupt state does not spread. One member's state machine diverges from the others, and that
+// member becomes the only one that could send snapshots to lagging voters. Later the operator copies its state to other
+// members by hand. RunDiverged returns how often each event occurred.
 func RunDiverged(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	w.snapshots = false
@@ -55,7 +56,9 @@ func RunDiverged(env Env) map[string]int {
 		m.tampered = false
 	}
 	w.compareUntil("all agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
-	w.makeLead(odd) // odd's snapshot still has the diverged state
+	// Make the formerly corrupt member the leader. Its old snapshot is still corrupt, and must not be sent to the voter
+	// that is wiped next.
+	w.makeLead(odd)
 	behind[0].wipe(true)
 	w.calm()
 	w.awaitWhole(0)
@@ -101,8 +104,8 @@ func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
 	})
 }
 
-// checkOffered checks I73: a member must not offer a snapshot while it is reported as diverged, nor a snapshot that it
-// took while it was diverged.
+// checkOffered checks that a member offers no snapshot while its state is known to differ from the other replicas. It
+// must also never offer a snapshot that it took during such a time (invariant I73).
 func (w *world) checkOffered(from *machine, msg *raft.Message) {
 	offer, ok := msg.Body.(*message.InstallSnapshot)
 	if !ok || from.older {

@@ -11,7 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// fleet is a world without an operator: every machine has the same settings, and an autopilot.
+// fleet simulates a group that manages its own membership. All machines have the same settings, and run the autopilot,
+// which bootstraps the group and adds and removes members.
 type fleet struct {
 	*world
 	// seeds are the seed addresses. They are nil if the machines find their seeds by resolving a name.
@@ -22,8 +23,8 @@ type fleet struct {
 	policy policy.Policy
 	zones  int
 
-	// witnesses is true if the initial machines have one full member fewer than policy.Voters, and the rest are
-	// witnesses.
+	// witnesses is true if only policy.Voters-1 of the initial machines are regular members. The rest are witnesses, so
+	// one voter must be a witness.
 	witnesses bool
 
 	// stranger is the discovery agent of a machine of another group, or nil.
@@ -35,13 +36,14 @@ type fleet struct {
 	ordered bool
 	chosen  []discovery.Founder
 	life    uint64
-	// quietAt is the time from which the leader's health verdicts reflect all faults. It is ignored during a storm.
+	// quietAt is the time by which the leader's health report must reflect all injected faults. It is ignored while
+	// random faults are on.
 	quietAt time.Duration
 }
 
-// RunUnattended simulates a group that bootstraps and repairs itself, and returns how often each fault and each kind
-// of autopilot step occurred. With foundingOnly it ends once the initial voters are chosen, which is cheap enough to
-// try many races.
+// RunUnattended simulates a group that bootstraps and repairs itself without an operator. It returns how often each
+// fault and each autopilot action occurred. If foundingOnly is set, it stops after the bootstrap, so that a test can
+// cheaply try many bootstrap races.
 func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	f := newFleet(env)
 	w := f.world
@@ -59,8 +61,8 @@ func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	return w.counts
 }
 
-// RunScattered simulates a group whose only seed is not a voter, and whose voters keep changing their addresses. In
-// the end, no voter is at an address that another voter knows.
+// RunScattered simulates a group whose voters keep changing their addresses, until no voter knows another's address.
+// They must find each other through the only discovery seed, a non-voter with a fixed address.
 func RunScattered(env Env) map[string]int {
 	f := newFleet(env)
 	f.policy.Voters, f.zones = 3, 1
@@ -73,7 +75,8 @@ func RunScattered(env Env) map[string]int {
 		f.moveMany(&conf)
 	}
 	f.awaitShape()
-	f.pass(8 * election) // time for the autopilot to demote the seed, if it is a voter
+	// The machine that serves as discovery seed must not be a voter here. Give the autopilot time to demote it.
+	f.pass(8 * election)
 	for _, m := range f.machines[:3] {
 		m.stop()
 		m.Addr = f.newAddr()
@@ -98,7 +101,8 @@ func (f *fleet) provision() *machine {
 	return m
 }
 
-// provisionSuccessor creates a machine to replace old. The new machine takes over the address if old was a seed.
+// provisionSuccessor creates a machine to replace the given one. If the old machine's address is in the discovery seed
+// list, the new machine takes over that address.
 func (f *fleet) provisionSuccessor(old *machine) {
 	m := f.provision()
 	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
@@ -106,8 +110,8 @@ func (f *fleet) provisionSuccessor(old *machine) {
 	}
 }
 
-// moveMany restarts any number of members at new addresses, or at each other's. Some restart late. Listed seeds keep
-// their addresses.
+// moveMany restarts a random subset of the members at new addresses, or at each other's, after random delays. Members
+// in the discovery seed list keep their addresses.
 func (f *fleet) moveMany(conf *raft.Configuration) {
 	movers := slices.DeleteFunc(f.shuffled(conf.Members()), func(m *machine) bool {
 		return slices.Contains(f.seeds, m.Addr) || f.draw.Chance(0.2)
@@ -127,9 +131,9 @@ func (f *fleet) moveMany(conf *raft.Configuration) {
 	f.pass(6 * election)
 }
 
-// removeMember has the operator remove a random member. The autopilot may have removed that member as dead and added
-// it again before, and the member may be cut off now. It must stay out through a storm, until its data directory is
-// wiped.
+// removeMember has the operator remove a random member. It checks that the autopilot does not add the member back, even
+// under random faults, until the member's disk is wiped. In some runs the autopilot has earlier removed and re-added
+// that member, and in some the member is unreachable during its removal.
 func (f *fleet) removeMember(conf *raft.Configuration) {
 	m := f.shuffled(conf.Members())[0]
 	if f.draw.Chance(0.5) {
@@ -201,16 +205,17 @@ func (f *fleet) bootstrap() {
 	f.stranger, f.ordered = nil, false
 }
 
-// order has the operator order a random machine to bootstrap, if the fleet needs an order. The order ends after d, or
-// when the machine restarts.
+// order simulates an operator who tells a random machine to bootstrap the group. It does nothing unless bootstrapping
+// is manual. The instruction expires after d, or when the machine restarts.
 func (f *fleet) order(d time.Duration) {
 	if p := f.machines[f.draw.Pick(len(f.machines))].pilot; f.manual && p != nil {
 		f.ordered, p.orderedUntil = true, f.Now()+d
 	}
 }
 
-// resolve returns the seeds as asker sees them. If the seeds come from resolving a name, the answers overlap as little
-// as possible. Each answer has only the oldest machine and the machines on the asker's side of a partition.
+// resolve returns the addresses that asker contacts to discover its peers. Without a fixed list, it simulates DNS
+// answers that overlap as little as possible: each has only the oldest machine and the machines on asker's side of a
+// partition.
 func (f *fleet) resolve(asker *machine) (list []string) {
 	if f.seeds != nil {
 		return f.seeds
@@ -227,8 +232,9 @@ func (f *fleet) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return m.gone })
 }
 
-// disturb may cut off the proposer, and restart all machines, between the Paxos phases of a bootstrap. In a storm it
-// always cuts off a proposer that has just learned the outcome, which no other machine knows yet.
+// disturb injects faults between the phases of the Paxos round that chooses the initial voters. It sometimes
+// disconnects the proposer, and may then restart all machines. It always disconnects a proposer that has just learned
+// the outcome, before it can tell others. It does nothing while random faults are off.
 func (f *fleet) disturb(proposer *machine) {
 	_, chosen := proposer.pilot.agent.Settled()
 	if !f.stormy || !chosen && f.draw.Chance(0.9) {
@@ -301,7 +307,9 @@ var fleetFaults = []fleetFault{
 		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
 		apart := f.draw.Chance(0.5)
 		for _, m := range wiped {
-			if m.wipe(false); apart { // once they are cut off, only BootstrapNever prevents a second group
+			// Sometimes partition the wiped machines from the rest. Automatic bootstrap must then be off, or they would
+			// form a second group.
+			if m.wipe(false); apart {
 				m.side, f.manual = 1, true
 			}
 			m.start()

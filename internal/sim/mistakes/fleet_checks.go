@@ -19,11 +19,11 @@ const (
 	staysOut   = "I84 an operator's removal lasts"
 )
 
-// verdictDelay is how long a leader's health verdict may lag behind a member that has failed or recovered.
+// verdictDelay is how long a leader's health report may take to show that a member has failed or recovered.
 const verdictDelay = 4 * election
 
-// checkChosen checks I80 during the bootstrap: all machines must choose the same initial voters. In a fleet that
-// bootstraps manually, no machine may choose them before the operator has ordered the bootstrap.
+// checkChosen checks that all machines choose the same initial voters (invariant I80). If bootstrapping is manual, no
+// machine may choose them before the operator has requested the bootstrap.
 func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	if len(chosen) > 0 {
 		f.Note(m.index, "knows the founders")
@@ -34,15 +34,17 @@ func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	}
 }
 
-// checkLife checks I80 for each applied command: all must have the same life ID.
+// checkLife checks that the machines have bootstrapped only one group (invariant I80). Each bootstrap generates a
+// random life ID, so all commands must be applied under the same life ID.
 func (f *fleet) checkLife(m *machine, life uint64) {
 	f.check(f.life == 0 || life == f.life, oneGroup, "m%d applies a command of life %x, another of %x",
 		m.index, life, f.life)
 	f.life = life
 }
 
-// checkStep checks I81 for a step that the autopilot on leader l has planned. It uses which machines are really
-// running and reachable, and not the leader's health verdict.
+// checkStep checks that a membership change planned by the autopilot on leader l does no harm, such as lowering the
+// group's fault tolerance (invariant I81). It judges by which machines are really running and reachable, not by the
+// leader's view.
 func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e []message.Edit) {
 	next, err := message.ApplyEdits(conf, e)
 	f.check(err == nil, doesNoHarm, "%v: %v", s, err)
@@ -57,7 +59,8 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
 	}
-	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) { // in a storm, faults never stop
+	// Skip the remaining checks while faults are ongoing or recent, because the leader may not have detected them yet.
+	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) {
 		return
 	}
 	works := func(p raft.Peer) bool {
@@ -78,16 +81,16 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	}
 }
 
-// checkRelieved checks I82 for a voter that has just failed while a learner is healthy: the voter must lose its vote
-// by the time that it counts as dead.
+// checkRelieved checks that the autopilot takes the vote from a failed voter within policy.DeadAfter (invariant I82).
+// Call it right after the failure, and only if a healthy learner can replace that voter.
 func (f *fleet) checkRelieved(gone *machine) {
 	f.pass(f.policy.DeadAfter)
 	conf := f.awaitLeader(0).member.Status().Configuration
 	f.check(!conf.IsVoter(gone.ID), takesShape, "m%d is gone, and still has its vote", gone.index)
 }
 
-// awaitShape ends the faults, and checks I82: all machines must become healthy members, with the votes spread over the
-// zones. That also shows that no step in a storm has lost the quorum or an acknowledged command.
+// awaitShape ends the faults, and waits until the autopilot has made all machines healthy members, with the voters
+// spread over the zones (invariant I82). It also checks that no acknowledged command was lost.
 func (f *fleet) awaitShape() raft.Configuration {
 	f.calm()
 	f.quietAt = f.Now() + verdictDelay

@@ -10,16 +10,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A stranger is the agent of a machine that belongs to another group of the same name. It has no
-// core, and nothing that it sends is lost.
+// This file simulates a "stranger": a machine of an unrelated group that has the same name as the group under test. The
+// stranger runs only peer discovery, not Raft, and its messages are never lost.
 
 var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
 const strangerOrigin = 1
 
-// reuseAddress adds the leader of another deployment, whose seeds include the address of one of our machines. If our
-// machines resolve a name to find their seeds, that leader resolves the same name. Otherwise its seed list differs from
-// ours.
+// reuseAddress simulates the leader of an unrelated deployment that contacts one of our machines during peer discovery,
+// as if that machine's address had been reused. If our machines find their peers through a DNS name, that leader uses
+// the same name. Otherwise its list of seed addresses differs from ours.
 func (f *fleet) reuseAddress() {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	if f.seeds != nil {
@@ -29,8 +29,9 @@ func (f *fleet) reuseAddress() {
 	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
 }
 
-// tryBackup adds a stranger that was imported from a backup, and has the same settings as our machines. It has elected
-// itself and then restarted, so it does not know that the configuration with its life ID is committed.
+// tryBackup simulates someone testing a backup on a separate machine that has the same discovery settings as ours. That
+// machine forms its own group, and must not join ours. It has elected itself and then restarted, so it does not know
+// that its new group's configuration is committed.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
@@ -49,7 +50,8 @@ func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
 	f.runStranger(f.stranger, seeds)
 }
 
-// runStranger runs the stranger's discovery rounds until f.stranger changes.
+// runStranger makes a machine of an unrelated group periodically send discovery requests and heartbeats to our
+// machines. It stops when f.stranger is replaced or cleared.
 func (f *fleet) runStranger(stranger *discovery.Agent, seeds []string) {
 	if f.stranger != stranger {
 		return
@@ -68,8 +70,8 @@ func (f *fleet) runStranger(stranger *discovery.Agent, seeds []string) {
 	f.After(pause, func() { f.runStranger(stranger, seeds) })
 }
 
-// sendStrangerHeartbeat sends m a heartbeat from the stranger, as if the stranger's group had a member with the same
-// ID, and checks that m does not follow it.
+// sendStrangerHeartbeat sends m a heartbeat from the leader of an unrelated group, as if that group had a member with
+// m's ID. It checks that m does not follow that leader.
 func (f *fleet) sendStrangerHeartbeat(m *machine) {
 	if m.member == nil {
 		return
@@ -84,7 +86,8 @@ func (f *fleet) sendStrangerHeartbeat(m *machine) {
 	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)
 }
 
-// callStranger delivers a discovery card if it is addressed to the stranger, and adds the reply to replies.
+// callStranger delivers the discovery request c if it is addressed to f.stranger, the machine of an unrelated group. It
+// stores the answer in replies.
 func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card) {
 	if f.stranger != nil && c.To == strangerPeer.Addr {
 		if reply, err := f.stranger.Answer(c, true); err == nil {
@@ -93,12 +96,14 @@ func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card
 	}
 }
 
-// checkOrigin checks I83 for each saved discovery record: no machine may adopt the origin of the stranger's group.
+// checkOrigin checks that m has not joined the unrelated group that this file simulates (invariant I83). origin is the
+// checksum that m has saved to identify its group.
 func (f *fleet) checkOrigin(m *machine, origin uint32) {
 	f.check(origin != strangerOrigin, keepsApart, "m%d takes another group for its own", m.index)
 }
 
-// checkApplicants checks I83: the stranger must not be among the peers that a leader would add.
+// checkApplicants checks that the peers that a leader is willing to add include no machine of an unrelated group
+// (invariant I83).
 func (f *fleet) checkApplicants(list []raft.Peer) {
 	f.check(!slices.Contains(list, strangerPeer), keepsApart, "a member of another group may join")
 }

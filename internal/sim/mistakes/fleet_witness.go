@@ -7,11 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunUnattendedWitness is like [RunUnattended] for a group that has one full member fewer than it wants voters, and
-// any number of witnesses. A spare full machine may be added later.
+// RunUnattendedWitness is like [RunUnattended], but the group has one regular member too few for the wanted number of
+// voters, so one voter must be a witness. Some runs add another regular machine later.
 func RunUnattendedWitness(env Env) map[string]int {
 	f := newFleet(env)
-	f.witnesses, f.snapshots = true, false // this world has no metadata-only snapshots for witnesses
+	// Turn snapshots off, because this package does not simulate the metadata-only snapshots that witnesses take.
+	f.witnesses, f.snapshots = true, false
 	f.bootstrap()
 	f.awaitShape()
 	if f.draw.Chance(0.4) {
@@ -56,7 +57,8 @@ var witnessFaults = []fleetFault{
 	}},
 }
 
-// replaceDead stops a machine permanently, waits until it counts as dead, and creates a successor of the same kind.
+// replaceDead stops a machine permanently, waits until the autopilot considers it dead, and creates a replacement. The
+// replacement is a witness if the old machine was one.
 func (f *fleet) replaceDead(dead *machine) {
 	dead.gone = true
 	dead.stop()
@@ -66,8 +68,9 @@ func (f *fleet) replaceDead(dead *machine) {
 	}
 }
 
-// checkKinds checks I81 for steps that promote or demote a witness. It need not count the witnesses, because the core
-// rejects a configuration with too many.
+// checkKinds checks that an autopilot step does not swap a regular voter for a witness, or demote a witness in favor of
+// a regular member (invariant I81). It need not count the witnesses, because the core rejects a configuration with too
+// many.
 func (f *fleet) checkKinds(conf, next *raft.Configuration, s policy.Step) {
 	f.counts["adds a voter"] += len(s.AddVoter)
 	if slices.ContainsFunc(s.Promote, witnessPeer) {

@@ -19,7 +19,8 @@ func RunGivenUp(env Env) map[string]int {
 	survivors, lost := all[:len(all)/2], all[len(all)/2:]
 	stopAll(lost)
 	w.pass(3 * election)
-	w.Excuse(checkers.OlderRecovery, true) // a recovery by an older release is not tested
+	// Record a known gap in coverage: this scenario never calls ResetPeers on a member that runs an older release.
+	w.Excuse(checkers.OlderRecovery, true)
 	w.recoverOn(survivors)
 
 	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {
@@ -55,7 +56,8 @@ func RunGivenUp(env Env) map[string]int {
 	for _, m := range survivors {
 		w.check(!stopped(m), givesUp, "m%d of the recovered group has stopped", m.index)
 	}
-	// Adding an excluded member again must not erase its data, which checkErased would detect.
+	// Add a member of the old majority to the recovered group. The member must keep its own log, rather than follow the
+	// new leader.
 	kept := lost[0]
 	last := kept.member.Status().Last
 	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
@@ -98,16 +100,17 @@ func (w *world) awaitCommitAmong(side []*machine) {
 	})
 }
 
-// meetOlder restarts the old majority with an earlier release, which does not stop when it is excluded. The recovered
-// group then stays without a leader for longer than any check of an unknown peer lasts, and still must not follow the
-// old majority.
+// meetOlder checks that the survivors of a forced recovery never follow the old majority that they excluded. The old
+// majority restarts with an earlier release, which ignores the exclusion and keeps electing leaders. One survivor then
+// runs without a leader for so long that it would normally accept a leader from outside its configuration.
 func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
 	for _, m := range lost {
 		m.older = true
 		m.restart()
 	}
 	w.calm()
-	w.pass(5 * election) // the old side learns the terms of the new one
+	// Give the excluded majority time to learn the recovered group's current term.
+	w.pass(5 * election)
 	stopAll(survivors)
 	w.pass(5 * election)
 	for _, m := range lost {

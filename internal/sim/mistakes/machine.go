@@ -35,7 +35,8 @@ type machine struct {
 	// side is the machine's side of a network partition.
 	side int
 
-	// pilot is the machine's autopilot. It is nil while the machine is down, and in a world with an operator.
+	// pilot is the machine's autopilot, which manages the membership. It is nil while the machine is down, and in
+	// scenarios where an operator manages the group.
 	pilot *pilot
 	// answered has the time at which each peer last answered this machine's heartbeat.
 	answered map[raft.PeerID]time.Duration

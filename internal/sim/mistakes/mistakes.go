@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// mistake is something that the operator does to a healthy group. The function commit gets the group's configuration,
-// and updates it if it changes the membership before making the mistake.
+// mistake is an operator error to inject into a healthy group. Its commit function makes the error, given the group's
+// configuration. If the function first changes the membership, it updates that configuration in place.
 type mistake struct {
 	name   string
 	commit func(*world, *raft.Configuration)
@@ -27,7 +27,9 @@ var mistakes = []mistake{
 
 // importSome cuts the power, imports a backup on some of the members, and starts all members in random order.
 func (w *world) importSome(conf *raft.Configuration) {
-	if w.draw.Chance(0.7) { // otherwise reuse an older backup, which may have been imported before
+	// Usually take a fresh backup. In the remaining runs reuse the previous backup, which may have been imported
+	// before.
+	if w.draw.Chance(0.7) {
 		w.backup = w.awaitLeader(0).cut()
 	}
 	w.pass(election)
@@ -75,8 +77,8 @@ func (w *world) bootstrapAgain(conf *raft.Configuration) {
 	w.storm(20)
 }
 
-// replaceAll moves the group to new machines. Then a voter loses its disk, and is interrupted while
-// it replays a log whose first voters are gone.
+// replaceAll moves the group to new machines, and then wipes one voter's disk. It disconnects that voter while it is
+// catching up, when its partial log may list only the old machines, which no longer exist.
 func (w *world) replaceAll(conf *raft.Configuration) {
 	w.pass(4 * election)
 	w.replace(conf, conf.Voters, 3)

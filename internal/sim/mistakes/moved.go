@@ -10,11 +10,14 @@ import (
 
 const countsOnce = "I74 a moved member counts once"
 
-// RunMoved simulates an operator who moves a member to a disk image of its machine, and later also starts the
-// original. The network is partitioned so that each of the two copies would complete a majority.
+// RunMoved simulates an operator who moves a member by cloning its disk to a new machine, and later also starts the
+// original machine. The network is then partitioned with one copy on each side. If both copies could vote, both sides
+// would have a majority.
 func RunMoved(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
-	w.peers = slices.Clone(conf.Voters) // so that the others also try the member's old address
+	// Put the current addresses in every machine's peer list, so that the machines still try a member's old address
+	// after it has moved.
+	w.peers = slices.Clone(conf.Voters)
 	all := w.shuffled(conf.Voters)
 	for _, m := range all {
 		m.restart()
@@ -39,7 +42,8 @@ func RunMoved(env Env) map[string]int {
 	if down {
 		w.count("a member moves while it is down")
 		w.pass(10 * election)
-		stopAll(left) // so that the moved member's vote is needed at once
+		// Stop enough voters that the group has no quorum without the moved member.
+		stopAll(left)
 		image.start()
 		w.await(makesProgress, "a majority with the moved member commits", func() bool {
 			command := w.awaitLeader(0).write()
@@ -52,7 +56,9 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	w.Excuse(checkers.EarlyCopy, true) // starting the original before all voters know of the move is not tested
+	// Record a known gap in coverage: this scenario restarts the member's old machine only after all voters know the
+	// member's new address.
+	w.Excuse(checkers.EarlyCopy, true)
 	w.awaitWhole(0)
 	w.pass(2 * election)
 	w.awaitWhole(0)

@@ -22,7 +22,7 @@ type pilot struct {
 	agent *discovery.Agent
 	watch policy.Watch
 
-	// orderedUntil is the time at which the operator's order to bootstrap ends.
+	// orderedUntil is when the operator's instruction that this machine should bootstrap the group expires.
 	orderedUntil time.Duration
 }
 
@@ -38,7 +38,8 @@ func (f *fleet) boot(m *machine) {
 			return nil
 		},
 	}
-	p.agent, _ = discovery.New(o, m.disk.record) // Save never fails, here and below
+	// This file ignores the discovery agent's storage errors, because the simulated o.Save never fails.
+	p.agent, _ = discovery.New(o, m.disk.record)
 	m.pilot = p
 	p.round()
 	p.steer()
@@ -110,7 +111,8 @@ func (p *pilot) answer(c discovery.Card) (discovery.Card, error) {
 	return p.agent.Answer(c, leads)
 }
 
-// carry sends a discovery card over the simulated network, and calls arrive unless the card is lost.
+// carry sends the peer discovery message c to addr over the simulated network. It calls arrive on delivery, unless the
+// message is lost.
 func (p *pilot) carry(addr string, c discovery.Card, arrive func(*pilot, discovery.Card)) {
 	p.w.travel(func() {
 		for _, to := range p.w.machines {

@@ -32,8 +32,8 @@ type program struct {
 	everTampered bool
 }
 
-// RunPrograms simulates an operator who upgrades and relabels members, rolls upgrades back, and tampers with states.
-// It returns how often each occurred.
+// RunPrograms simulates an operator who upgrades the application, changes members' labels, rolls upgrades back, and
+// corrupts a member's state machine. It returns how often each of these events occurred.
 func RunPrograms(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs = map[uint64]uint32{}
@@ -41,7 +41,8 @@ func RunPrograms(env Env) map[string]int {
 	conf := w.awaitWhole(0)
 	for version := uint32(1); version <= 2; version++ {
 		w.rollOut(&conf, version)
-		w.shuffled(conf.Voters)[0].deploy(version) // only its labels change
+		// Restart a random voter with the same version, so that only its labels change.
+		w.shuffled(conf.Voters)[0].deploy(version)
 		w.addOutdated(&conf)
 		if len(conf.Voters) >= 3 {
 			w.tamper(&conf)
@@ -60,13 +61,15 @@ func (m *machine) deploy(version uint32) {
 	m.restart()
 }
 
-// rollOut upgrades one member after the other, while clients already try the new command. The first member may be
-// stopped for a while, and return with its earlier version.
+// rollOut upgrades the members to an application version one at a time, while clients already send commands that need
+// that version. In some runs the first upgraded member is stopped, and temporarily returns with its old version.
 func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
 	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // upgrade the leader midway, so that a single leader gets all later version reports
+	// Sometimes upgrade the leader midway. Its successor then stays leader while the remaining members report their new
+	// versions.
+	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() {
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
 	}
@@ -75,7 +78,8 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 			w.count("takes an upgrade back")
 			all[0].stop()
 			all[0].version--
-			w.pass(3 * election) // until the version that it last reported has expired
+			// Wait until the leader no longer relies on the newer version that the stopped member last reported.
+			w.pass(3 * election)
 		}
 		m.deploy(version)
 		w.storm(4)
@@ -175,12 +179,12 @@ func (w *world) tamper(conf *raft.Configuration) {
 	*conf = w.awaitWhole(0)
 }
 
-// verify asks for a comparison of the states.
+// verify asks the group to check that all members' state machines have the same state.
 func (m *machine) verify() {
 	m.input(func(now time.Duration) { m.member.VerifyAfter(now, m.state.Last.Index) })
 }
 
-// versioned makes half of the commands need the version that is being rolled out.
+// versioned marks p, with a probability of one half, as requiring the application version that is being rolled out.
 func (w *world) versioned(p core.Proposal) core.Proposal {
 	if w.wantedVersion > 0 && w.draw.Chance(0.5) {
 		p.Version, w.needs[p.ID] = w.wantedVersion, w.wantedVersion
@@ -196,7 +200,9 @@ func (m *machine) checkVersion(command uint64) {
 		needs, has)
 }
 
-// checkMetadata checks I71 and I72 for the configuration that m has just applied, which replaces before.
+// checkMetadata checks the configuration that m has just applied (invariants I71 and I72). The group's application
+// version must not decrease, and every member except witnesses must support it. A member may be listed as diverged only
+// if the simulator has corrupted its state.
 func (m *machine) checkMetadata(before *raft.Configuration) {
 	w, conf := m.w, &m.state.Configuration
 	w.check(conf.Version >= before.Version, understood, "the version falls to %d", conf.Version)
@@ -209,8 +215,8 @@ func (m *machine) checkMetadata(before *raft.Configuration) {
 	}
 }
 
-// digest computes the digest of the state if a comparison is pending, and reports it to the member after a random
-// delay.
+// digest hashes the machine's state if the group is currently comparing its replicas. It passes the hash to the member
+// after a random delay.
 func (m *machine) digest() {
 	d := message.Digest{Index: m.state.Configuration.Verification.Pending}
 	if d.Index <= m.digested || m.isWitness() {

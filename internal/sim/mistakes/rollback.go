@@ -7,15 +7,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// rollBack downgrades the group to protocol revision 0 and upgrades it again. Meanwhile all members but one, the
-// keeper, compact their logs, so the group may get a new life ID. Then the keeper leads, and another voter loses its
-// disk.
+// rollBack tests a log that contains two life IDs, the random IDs that identify a group. It downgrades the group to
+// protocol revision 0, which has no life IDs, and compacts the logs of all members but one. After the next upgrade the
+// group may choose a new life ID. The member with the uncompacted log then becomes leader, and must bring a wiped voter
+// up to date.
 func (w *world) rollBack(conf *raft.Configuration) {
 	all := w.shuffled(conf.Voters)
 	others, keeper := all[:len(all)-1], all[len(all)-1]
 	w.snapshots, keeper.keepsLog = false, true
 	for at := range w.applied {
-		if at.life == 0 { // this position may belong to a history that the operator has abandoned
+		// Forget the commands that were applied while the group had no ID (life is 0). They may belong to an abandoned
+		// fork, and would clash with the commands applied after the downgrade.
+		if at.life == 0 {
 			delete(w.applied, at)
 		}
 	}
@@ -24,7 +27,9 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	for _, m := range others {
 		m.input(m.save)
 	}
-	w.deploy(all, false) // the keeper last, so that another member is likely to lead
+	// Upgrade all members. The one with the uncompacted log restarts last, so that another member is likely to become
+	// leader.
+	w.deploy(all, false)
 	w.await(makesProgress, "the group gets a life again", func() bool {
 		return !slices.ContainsFunc(all, func(m *machine) bool { return m.life() == 0 })
 	})
@@ -32,7 +37,9 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		w.count("a log has two lives")
 	}
 
-	if w.draw.Chance(0.3) { // hide both life IDs behind a snapshot, where a restart does not look for them
+	// Sometimes take a snapshot and restart. The member does not scan the entries before its snapshot at startup, so it
+	// is then unaware that its log contains two different life IDs (the random IDs that identify a group).
+	if w.draw.Chance(0.3) {
 		keeper.input(keeper.save)
 		keeper.restart()
 	}

@@ -11,10 +11,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In this file a schema is a string with one letter for each kind of command that a program knows. No release raises
-// the version, so only the schemas prevent a member from getting a command that its program does not know.
+// In this file, a schema lists the command types that an application release supports, with one letter per type. All
+// releases have the same version number, so only the schema check keeps a member from getting a command that it does
+// not support.
 
-// RunSchemas plays an operator whose releases add commands. It returns what has occurred.
+// RunSchemas simulates rolling upgrades to application releases that add new command types. It returns how often each
+// event occurred.
 func RunSchemas(env Env) map[string]int {
 	w := newWorld(env)
 	w.kinds = map[uint64]string{}
@@ -39,7 +41,9 @@ func RunSchemas(env Env) map[string]int {
 	for _, m := range all[1:] {
 		m.restart()
 	}
-	w.pass(5 * election) // all[0] must block the new command while it is down, even for a leader that never heard from it
+	// The stopped member, all[0], does not support the new command type. The leader must keep rejecting such commands,
+	// even if it has not heard from that member since restarting.
+	w.pass(5 * election)
 	w.finishRelease(&conf, "abc")
 
 	w.releaseUnused(&conf, "abcd")
@@ -59,7 +63,8 @@ func RunSchemas(env Env) map[string]int {
 	return w.counts
 }
 
-// bootstrapMixed starts a group in which one member lacks a command that clients send from the start.
+// bootstrapMixed starts a group in which one member runs an older application release. From the start, clients send a
+// command type that this release does not support.
 func (w *world) bootstrapMixed() raft.Configuration {
 	for range [...]int{3, 3, 5}[w.draw.Pick(3)] {
 		m := w.newMachine()
@@ -71,7 +76,9 @@ func (w *world) bootstrapMixed() raft.Configuration {
 	for end := w.Now() + waitLimit; w.leader(0) == nil && w.Now() < end; {
 		w.RunUntil(w.Now() + 100*time.Microsecond)
 	}
-	old.cutOff(heartbeat) // so that the others could commit before it has reported its schema
+	// Briefly disconnect the outdated member, so that the other members could commit before they learn which command
+	// types it supports.
+	old.cutOff(heartbeat)
 	for end := w.Now() + waitLimit; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
 		w.RunUntil(w.Now() + 2*time.Millisecond)
@@ -86,7 +93,8 @@ func (m *machine) release(schema string) {
 	m.restart()
 }
 
-// releaseUnused upgrades all members to a schema whose new command no client sends yet.
+// releaseUnused upgrades all members to a release that supports the command types in schema. Clients don't send the
+// newly added type yet.
 func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	for _, m := range w.shuffled(conf.Voters) {
 		m.release(schema)
@@ -95,8 +103,8 @@ func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	w.awaitSchemas(conf)
 }
 
-// tryKind waits until the configuration has every member's schema, and then lets clients send commands of the given
-// kind during a storm of faults. Some member does not know that kind.
+// tryKind makes clients send a command type that some member does not support, while random faults are injected. It
+// first waits until the configuration records which types each member supports.
 func (w *world) tryKind(conf *raft.Configuration, kind string) {
 	w.awaitSchemas(conf)
 	w.wantedKind = kind
@@ -104,7 +112,8 @@ func (w *world) tryKind(conf *raft.Configuration, kind string) {
 	w.storm(8)
 }
 
-// finishRelease upgrades the members that lag, and waits until the new command is applied.
+// finishRelease upgrades the remaining members to the release that supports the command types in schema. It then waits
+// until a command of the newly added type is applied.
 func (w *world) finishRelease(conf *raft.Configuration, schema string) {
 	for _, m := range w.shuffled(conf.Voters) {
 		if m.schema != schema {
@@ -120,10 +129,12 @@ func (w *world) finishRelease(conf *raft.Configuration, schema string) {
 	})
 }
 
-// awaitSchemas checks I70 for schemas: every member must learn the current schema of every other member.
+// awaitSchemas waits until every member knows the current schema (the supported command types) of every other member,
+// as invariant I70 requires.
 func (w *world) awaitSchemas(conf *raft.Configuration) {
 	w.calm()
-	w.pass(2 * election) // until no report from an earlier program is still in flight
+	// Let messages drain that members sent before their upgrade or downgrade, because those report outdated schemas.
+	w.pass(2 * election)
 	w.await(described, "all members know the schemas of all", func() bool {
 		return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
 			return slices.ContainsFunc(conf.Voters, func(q raft.Peer) bool {
@@ -136,7 +147,7 @@ func (w *world) awaitSchemas(conf *raft.Configuration) {
 	})
 }
 
-// drawKind gives a command, with a probability of one half, the kind that is being rolled out.
+// drawKind assigns a command, with a probability of one half, the new command type that the current upgrade introduces.
 func (w *world) drawKind(command uint64) {
 	if w.wantedKind != "" && w.draw.Chance(0.5) {
 		w.kinds[command] = w.wantedKind
@@ -156,7 +167,8 @@ func (m *machine) commandCheck() func([]byte, string, uint32) error {
 	}
 }
 
-// checkKind checks I71 for an applied command: the machine's program must know the command's kind.
+// checkKind checks that the machine's application release supports the type of a command that it applies (invariant
+// I71).
 func (m *machine) checkKind(command uint64) {
 	kind := m.w.kinds[command]
 	m.w.check(strings.Contains(m.schema, kind), understood,

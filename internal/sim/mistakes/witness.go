@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunWitness is like [RunPrograms] for a group with a witness. A witness runs no program, so it must neither delay nor
-// take part in a version upgrade or a comparison of states.
+// RunWitness is like [RunPrograms] for a group with a witness. A witness has no state machine, so the group must not
+// wait for it to upgrade the application version, or include it when comparing the replicas' states.
 func RunWitness(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs, w.snapshots = map[uint64]uint32{}, false
@@ -24,7 +24,8 @@ func RunWitness(env Env) map[string]int {
 		w.count("rolls out a version beside a witness")
 		w.rollOut(&conf, version)
 	}
-	w.machines[full].restart() // its log now has a version that the witness does not have
+	// The witness must be able to restart, although its log now requires a newer application version than its own.
+	w.machines[full].restart()
 	if full > 2 {
 		w.tamper(&conf)
 		return w.counts
@@ -32,7 +33,8 @@ func RunWitness(env Env) map[string]int {
 	w.awaitWhole(0)
 	l := w.awaitLeader(0)
 	l.verify()
-	w.pass(2 * election) // a digest takes up to one election timeout
+	// Wait for the members to hash their states, which takes up to one election timeout.
+	w.pass(2 * election)
 	v := &l.state.Configuration.Verification
 	w.check(len(v.Agreed) == full, compared, "two full voters don't agree at once: %+v", *v)
 	return w.counts
@@ -40,7 +42,7 @@ func RunWitness(env Env) map[string]int {
 
 func (m *machine) isWitness() bool { return witnessPeer(m.Peer) }
 
-// withPrograms returns the machines of the voters that run a program, in a random order.
+// withPrograms returns the machines of the voters that are not witnesses, in a random order.
 func (w *world) withPrograms(conf *raft.Configuration) []*machine {
 	return slices.DeleteFunc(w.shuffled(conf.Voters), (*machine).isWitness)
 }

@@ -41,22 +41,27 @@ type world struct {
 	snapshots bool
 	// stormy is true while messages are lost and delayed, and machines crash and are cut off.
 	stormy bool
-	// united is true once all running machines belong to one group and know that. It enables checkUnited.
+	// united is set once all running machines have joined the same group. From then on the run fails if one of them
+	// rejects another as belonging to a different group.
 	united bool
-	// mayBootstrap is true if the last mistake has wiped a machine that restarts without BootstrapNever.
+	// mayBootstrap is true if the operator has just wiped a machine and restarts it without BootstrapNever, so that it
+	// may legitimately bootstrap a second group.
 	mayBootstrap bool
-	// forked are the survivors of a forced recovery that excluded a majority which still exists.
+	// forked lists the machines that were forcibly recovered with ResetPeers while the old majority still existed.
+	// Their log may differ from that majority's.
 	forked []*machine
 	backup snapshot
-	// fleet is nil in a world with an operator.
+	// fleet holds the state of scenarios in which the autopilot manages the group. It is nil if an operator manages the
+	// group.
 	fleet *fleet
 
 	serial uint64
-	// acked maps each acknowledged command to the life ID under which it was acknowledged.
+	// acked maps each acknowledged command to the life ID of the group that acknowledged it. A life ID is the random ID
+	// that a group gets at bootstrap.
 	acked map[uint64]uint64
 	// previous maps each command to the command that was applied before it.
 	previous map[uint64]uint64
-	// applied has the command that was applied at each position.
+	// applied holds the command that was applied at each log index, separately for each fork of the group.
 	applied map[position]uint64
 	counts  map[string]int
 
@@ -64,9 +69,9 @@ type world struct {
 	wantedVersion uint32
 	// needs maps a command to the version that it needs.
 	needs map[uint64]uint32
-	// wantedKind is the kind of command that is being rolled out; see schemas.go.
+	// wantedKind is the new command type that the current application upgrade introduces; see schemas.go.
 	wantedKind string
-	// kinds maps a command to its kind.
+	// kinds maps a command's ID to its command type, a single letter; see schemas.go.
 	kinds map[uint64]string
 }
 
@@ -117,7 +122,9 @@ func (w *world) bootstrap() {
 		m.start()
 	}
 	if w.Seed%8 == 1 {
-		w.pass(10 * election) // time for the others to bootstrap without a first leader that is cut off
+		// If the first leader gets disconnected right after its election, give the other machines time to bootstrap
+		// without it.
+		w.pass(10 * election)
 	}
 	w.storm(3)
 	w.calm()
@@ -153,7 +160,6 @@ func (w *world) machine(id raft.PeerID) *machine {
 	return w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m.ID == id })]
 }
 
-// running returns the machines that are up.
 func (w *world) running() []*machine {
 	down := func(m *machine) bool { return m.member == nil }
 	return slices.DeleteFunc(slices.Clone(w.machines), down)
@@ -167,8 +173,8 @@ func (w *world) shuffled(peers []raft.Peer) (list []*machine) {
 	return list
 }
 
-// leader returns the leader with the highest term among the machines with the given life ID, or among all machines if
-// life is 0. It returns nil if there is no leader.
+// leader returns the running leader with the highest term, or nil. If life is nonzero, it considers only the group with
+// that life ID, the random ID that a group gets at bootstrap.
 func (w *world) leader(life uint64) (best *machine) {
 	for _, m := range w.running() {
 		if m.situation.Role == core.Leader && (life == 0 || m.life() == life) &&
@@ -222,8 +228,8 @@ func (w *world) send(from *machine, msg *raft.Message) {
 	})
 }
 
-// pass advances the time by d while clients write to random running machines. In a storm it also restarts machines and
-// cuts them off.
+// pass advances the time by d while clients write to random running machines. If random faults are on, it also restarts
+// and disconnects machines.
 func (w *world) pass(d time.Duration) {
 	for end := w.Now() + d; w.Now() < end; w.RunUntil(min(end, w.Now()+heartbeat)) {
 		up := w.running()
