@@ -8,7 +8,7 @@ import (
 type Membership struct {
 	Kinds [message.EditReplace + 1]int // requested edits, by kind
 
-	// The outcomes of changes.
+	// Done counts the membership changes that succeeded. The next fields count the other outcomes.
 	Done      int
 	Refused   int // changes refused at once
 	Lagged    int // changes whose new voter did not catch up
@@ -17,7 +17,8 @@ type Membership struct {
 	Unknown   int
 	Inherited int // joint configurations that a later leader completed
 
-	// Leaders that went down, by the stage of the change or transfer.
+	// The Crashed fields count the leaders that crashed during each stage of a membership change, or during a
+	// leadership transfer.
 	CrashedCatchingUp   int
 	CrashedJoint        int
 	CrashedLast         int
@@ -27,15 +28,19 @@ type Membership struct {
 	NotTransferred  int
 	TransferUnknown int
 
-	// The outcomes of user calls, which any member forwards to the leader.
+	// The Call fields count the outcomes of membership changes and leadership transfers that users requested at an
+	// arbitrary member, which forwarded them to the leader.
 	CallChanged     int
 	CallRefused     int
 	CallUnknown     int
 	CallTransferred int
-	CallsRepeated   int // requests that the leader already had
+	// CallsRepeated counts the users' admin calls whose final reply answered a retry of a request that the leader had
+	// already received.
+	CallsRepeated int
 
-	Breaks      int // ended connections that a member noticed
-	Suspicions  int // ended connections that came from the member's leader
+	Breaks int // ended connections that a member noticed
+	// Suspicions counts how often a member noticed that the connection from its leader had closed.
+	Suspicions  int
 	Moves       int // machines that changed their address
 	Unreachable int // messages to an address where nobody listens
 	Lost        int // voters lost for good
@@ -44,7 +49,8 @@ type Membership struct {
 
 	DisksLost     int // members that restarted with an empty directory
 	LossesNoticed int // lost disks that a leader noticed
-	PutBack       int // members that restarted with an older copy of their directory
+	// PutBack counts how often a member's data directory was rolled back to an older copy.
+	PutBack int
 }
 
 // Add adds the counts of another run.

@@ -15,14 +15,16 @@ type Report struct {
 	Seed    uint64
 	Members int
 	// Hash covers all events. It is the same in every run of the seed.
-	Hash       uint64
-	Events     int
-	Virtual    time.Duration
-	Converged  time.Duration // time from healing to convergence
-	Election   time.Duration // the election timeout
-	Writes     int           // writes acknowledged
-	Reads      int           // reads served
-	AtOnce     int           // read indexes confirmed by a follower's request, without a heartbeat round
+	Hash      uint64
+	Events    int
+	Virtual   time.Duration
+	Converged time.Duration // time from healing to convergence
+	Election  time.Duration // the election timeout
+	Writes    int           // writes acknowledged
+	Reads     int           // reads served
+	// AtOnce counts the follower reads for which the leader needed no extra heartbeat replies, because the follower's
+	// read index request itself completed the quorum.
+	AtOnce     int
 	Outcomes   [checkers.Fates]int
 	Elections  int // elections won
 	Term       uint64
@@ -41,7 +43,7 @@ type Report struct {
 	Witnesses  Witnesses
 	// Mistakes counts the operator's mistakes and their results, by name.
 	Mistakes map[string]int
-	// Hosts counts the events in the phase with shared hosts, by name.
+	// Hosts counts events by name, for the part of the run in which several groups share each machine.
 	Hosts   map[string]int
 	Fired   [swarm.Classes]int
 	Faults  []swarm.Fault
@@ -49,12 +51,14 @@ type Report struct {
 	Failure *Failure // nil if all invariants held
 }
 
-// Sessions counts the answers to commands of sessions.
+// Sessions counts the outcomes of the commands that clients sent in sessions, which deduplicate retries.
 type Sessions struct {
 	Answered int
-	Repeated int // answers that repeated the result of an earlier entry
+	// Repeated counts the retried commands that got the cached result of their first execution.
+	Repeated int
 	Expired  int
-	NoResult int // commands that were applied before, and whose result is lost
+	// NoResult counts the retried commands that had already been applied, but whose cached result was lost.
+	NoResult int
 }
 
 // Add adds the counts of another run.
@@ -67,8 +71,9 @@ func (s *Sessions) Add(o *Sessions) {
 
 // Degraded counts what a cluster did while only a majority was healthy.
 type Degraded struct {
-	Asked   int // writes attempted
-	Served  int // writes acknowledged promptly
+	Asked int // writes attempted
+	// Served counts the test writes that were acknowledged within their time limit.
+	Served  int
 	NoRoom  int // writes refused with ErrDiskFull
 	Changed int // changes of leadership
 }
@@ -81,27 +86,37 @@ func (d *Degraded) Add(o *Degraded) {
 
 // Snapshots counts what happened with snapshots in a run.
 type Snapshots struct {
-	Saves       int // snapshots taken
-	Installs    int // snapshots installed from other members
-	Restores    int // snapshots loaded into a running member's state machine
-	Starts      int // member starts from a snapshot
-	Served      int // chunks sent
+	Saves    int // snapshots taken
+	Installs int // snapshots installed from other members
+	Restores int // snapshots loaded into a running member's state machine
+	// Starts counts how often a member loaded a snapshot at startup.
+	Starts int
+	// Served counts the snapshot chunks that were sent to other members.
+	Served      int
 	Gone        int // installs that ended because the source no longer had the snapshot
 	Interrupted int // saves and installs interrupted by a crash or another snapshot
 	Older       int // damaged snapshots skipped at a start
 	Refused     int // starts refused because the snapshot was damaged
-	Lacking     int // starts without the state that a damaged snapshot covered
+	// Lacking counts how often a member started without its state because its snapshot was damaged.
+	Lacking     int
 	Compactions int
 	Resets      int // logs reset to a snapshot
 	Audits      int // checks of what a power loss would leave
-	Measured    int // logs whose size was checked at the end
-	Backups     int // restores of a backup that began
-	Restored    int // restores whose proposer learned that they took effect
-	Abandoned   int // restores that were aborted
-	Postponed   int // snapshots that had to wait for a restore
-	Marks       int // snapshots taken with only metadata
-	Continued   int // starts at which a database was ahead of its snapshot
-	Withheld    int // runs that ended because a restore kept the state from a voter
+	// Measured counts the logs whose size on disk was checked after the final compaction.
+	Measured int
+	// Backups counts the attempts to restore a backup into the running group.
+	Backups   int
+	Restored  int // restores whose proposer learned that they took effect
+	Abandoned int // restores that were aborted
+	// Postponed counts the snapshots that were delayed because a backup was being restored.
+	Postponed int
+	Marks     int // snapshots taken with only metadata
+	// Continued counts the restarts at which a state machine that persists its own state was ahead of the member's
+	// snapshot.
+	Continued int
+	// Withheld counts the runs that ended in a known deadlock: restoring a backup needed a lagging voter, but also
+	// blocked the snapshot that this voter needed.
+	Withheld int
 }
 
 // Add adds the counts of another run.
@@ -126,7 +141,8 @@ type Failure struct {
 	At        time.Duration
 	// Only, if not nil, is a set of faults that is enough to reproduce the failure.
 	Only []swarm.Fault
-	// Hosts is set if the failure is in the phase with shared hosts, which can be replayed alone.
+	// Hosts is set if the failure occurred in the part of the run in which several groups share each machine. The
+	// -hosts test flag replays only that part.
 	Hosts bool
 	Trace []string
 	// Stack is the stack trace if the code under test panicked.

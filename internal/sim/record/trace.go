@@ -36,7 +36,7 @@ func (t *Trace) Note(at time.Duration, member int, what string, nums ...uint64) 
 	t.NoteIn("", at, member, what, nums...)
 }
 
-// NoteIn adds an event of one of several groups.
+// NoteIn is like [Trace.Note], but labels the event with its Raft group.
 func (t *Trace) NoteIn(
 	group raft.GroupID, at time.Duration, member int, what string, nums ...uint64,
 ) {
@@ -77,8 +77,8 @@ func (t *Trace) Last() []string {
 	return lines
 }
 
-// Describe returns the kind of a message and the numbers worth printing: the peer, the term, and a
-// few of the body.
+// Describe summarizes a message for the trace. It returns a short name for the message's type, and a list of numbers:
+// the peer, the term, and the main fields of the body.
 func Describe(m *raft.Message, peer int) (string, []uint64) {
 	n := []uint64{uint64(peer), uint64(m.Term)}
 	switch b := m.Body.(type) {

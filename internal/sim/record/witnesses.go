@@ -5,21 +5,33 @@ type Witnesses struct {
 	Runs      int // runs with a witness
 	Led       int // terms that a witness won
 	Compacted int // compactions of a witness's log
-	Skipped   int // resets of a witness's log to a snapshot that it did not fetch
-	Lacking   int // witness starts with a damaged snapshot
-	Emptied   int // data directories of witnesses that were lost or rolled back
-	Refused   int // commands refused because a witness's log was at its limit
-	Added     int // changes that gave the voters their first witness
-	Replaced  int // changes that replaced one witness with another
-	Removed   int
-	Beside    int // changes of the full voters in a group with a witness
-	Misfits   int // machines that were added or restarted as the wrong kind of member
+	// Skipped counts how often a witness reset its log to a snapshot's index. A witness does not download the
+	// snapshot's data.
+	Skipped int
+	Lacking int // witness starts with a damaged snapshot
+	Emptied int // data directories of witnesses that were lost or rolled back
+	Refused int // commands refused because a witness's log was at its limit
+	// Added counts the membership changes that added a voting witness to a group that had none.
+	Added    int
+	Replaced int // changes that replaced one witness with another
+	Removed  int
+	Beside   int // changes of the full voters in a group with a witness
+	// Misfits counts how often a witness was mistakenly added or restarted as a regular member, or the reverse.
+	Misfits int
 
-	RunsLed     int // runs in which a witness won a term
-	Relayed     int // cut links across which a witness had to relay entries
-	OldLeader   int // those of them with a leader of an earlier release
-	OldWitness  int // cut links beside a witness of an earlier release
-	OldFollower int // cut links to a follower of an earlier release
+	RunsLed int // runs in which a witness won a term
+	// Relayed counts the partitions between the leader and some voters in which a witness had to forward entries to
+	// those voters.
+	Relayed int
+	// OldLeader counts the partitions in which a witness forwarded entries although the leader's release predates that
+	// feature.
+	OldLeader int
+	// OldWitness counts the partitions between the leader and some voters in which the witness's release was too old to
+	// forward entries to them.
+	OldWitness int
+	// OldFollower counts the partitions in which a follower that was cut off from the leader ran a release too old to
+	// accept entries from a witness.
+	OldFollower int
 }
 
 // Add adds the counts of another run.
