@@ -2,7 +2,7 @@ package register
 
 import "github.com/jraft-go/jraft/fsm"
 
-// batches makes a state machine an fsm.BatchApplier.
+// batches implements fsm.BatchApplier by applying a batch's entries to a Machine one at a time.
 type batches struct {
 	machine *Machine
 	begin   func(*fsm.Batch) error
@@ -19,8 +19,8 @@ func (b batches) ApplyBatch(batch *fsm.Batch) error {
 	return nil
 }
 
-// InBatches returns the machine as an fsm.BatchApplier. Begin sees each batch first, and may fail
-// it.
+// InBatches returns the machine as an fsm.BatchApplier. The callback runs before each batch. If it returns an error,
+// the batch fails without being applied.
 func (s *Machine) InBatches(begin func(*fsm.Batch) error) fsm.StateMachine {
 	return struct {
 		*Machine
@@ -28,7 +28,7 @@ func (s *Machine) InBatches(begin func(*fsm.Batch) error) fsm.StateMachine {
 	}{s, batches{s, begin}}
 }
 
-// InBatches is [Machine.InBatches] for a database.
+// InBatches returns d as an fsm.BatchApplier; see [Machine.InBatches].
 func (d *Database) InBatches(begin func(*fsm.Batch) error) fsm.StateMachine {
 	return struct {
 		*Database

@@ -77,7 +77,7 @@ const (
 	hashBytes = 8
 )
 
-// AppendCell encodes a cell.
+// AppendCell appends the encoding of c, the value of one key, to b.
 func AppendCell(b []byte, c checkers.Cell) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.Serial),
 		uint64(c.Index))
@@ -88,13 +88,15 @@ func readCell(b []byte) checkers.Cell {
 		Index: raft.Index(binary.LittleEndian.Uint64(b[8:]))}
 }
 
-// Pinned is a point-in-time copy of the state, in the form that a snapshot stores. The stream has the hash and half
-// of the cells, and each other cell has its own file.
+// Pinned is a point-in-time copy of the state, ready to be written as a snapshot. The state's hash and the values of
+// the even keys go into the snapshot's main data stream. The value of each odd key goes into a separate file.
 type Pinned struct {
 	fsm.Saver // unused: the simulator writes the snapshot step by step
 	Stream    []byte
-	Cells     []checkers.Cell // the cells that go into files
-	// User writes the end of the stream. It is nil without a user's state machine.
+	// Cells holds the values of the odd keys, each of which the snapshot stores in a separate file.
+	Cells []checkers.Cell
+	// User appends the state of the user-supplied state machine to the snapshot's data. It is nil if the run has no
+	// such state machine.
 	User fsm.Saver
 }
 
