@@ -37,14 +37,16 @@ type Disk struct {
 	queue []logmanager.Write
 	// flight holds the writes in progress.
 	flight []logmanager.Write
-	// maybe holds the writes that were in progress at the last crash. Any prefix of their parts may be on disk.
+	// maybe holds the writes that were in progress at the last crash. Any prefix of them may be on disk, and that
+	// prefix may end in the middle of a write.
 	maybe []logmanager.Write
 	// ticket identifies the write in progress. A completion with another ticket is stale.
 	ticket uint64
 
 	replaced uint64 // how often the disk was replaced
 
-	// initial is the first write of a group that the volume does not have yet. The next start stores it.
+	// initial is the write that creates the member's group in the host's shared log. It is stored when the member next
+	// starts, and is nil once the group exists there.
 	initial *logmanager.Write
 	// waiting counts the member's writes that the volume has not finished.
 	waiting int
@@ -120,8 +122,8 @@ func (d *Disk) Begin(first raft.Configuration) {
 	d.FS.Kill()
 }
 
-// Open opens the store and checks its content. The seed may inject a power loss meanwhile. Then ok is false, and the
-// caller should retry after the duration again.
+// Open opens the log store and checks its content. If a power loss is injected meanwhile, ok is false, and the caller
+// should retry after the returned delay.
 func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 	env := d.env
 	if env.Volume != nil {
@@ -230,7 +232,8 @@ func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 		if env.Powerless(err) {
 			return
 		}
-		if errors.Is(err, logmanager.ErrAgain) { // the real writer retries, too, until there is space
+		// The disk is full. Retry until there is space, as the production log writer does.
+		if errors.Is(err, logmanager.ErrAgain) {
 			env.Note("full", d.flight[0].Seq)
 			logmanager.CompactAhead(d.store, d.queue)
 			env.Levels.Room = 0
@@ -266,7 +269,8 @@ func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 	d.start()
 }
 
-// breakNext makes one operation of the next write fail, or the disk full for a while.
+// breakNext injects a disk fault. It either makes one file operation of the next write fail, or fills the disk for a
+// while.
 func (d *Disk) breakNext(which float64) {
 	ops := [...]vfs.Op{vfs.OpWrite, vfs.OpSyncData, vfs.OpSync, vfs.OpCreate}
 	if n := swarm.Scale(which, len(ops)+1); n < len(ops) {
@@ -287,7 +291,8 @@ func (d *Disk) makeSpace() {
 	d.env.Arrived()
 }
 
-// prepare makes the store create a spare segment, which may fail without harm.
+// prepare makes the log store preallocate its next segment file. It ignores injected errors, because preallocation is
+// optional.
 func (d *Disk) prepare() {
 	if err := d.store.Prepare(); err != nil {
 		d.env.check(Injected(err), "disk", "m%d: prepare: %v", d.env.Index, err)
@@ -304,7 +309,8 @@ func (d *Disk) Finish() bool {
 // Idle reports whether no write is in progress.
 func (d *Disk) Idle() bool { return len(d.flight)+d.waiting == 0 }
 
-// Hurry ends a stall, because the cluster heals. No later write hangs either.
+// Hurry makes a stalled write finish soon, and keeps later writes from hanging. The simulator calls it when the faults
+// end.
 func (d *Disk) Hurry() {
 	d.Held, d.Hang = false, 0
 	d.env.After(0, d.makeSpace)
@@ -320,7 +326,8 @@ func (d *Disk) Stopped() (power bool, restart time.Duration) {
 	return power, time.Duration(d.draw.Unit() * float64(d.env.Swarm.RestartTime))
 }
 
-// Halt forgets what is in memory. The write in progress is kept for Crash.
+// Halt discards the queued writes when the member stops. It keeps the write in progress, so that [Disk.Crash] can
+// decide how much of it reached the disk.
 func (d *Disk) Halt() {
 	d.queue, d.Trap = nil, nil
 	d.ticket++

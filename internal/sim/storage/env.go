@@ -32,15 +32,18 @@ type Env struct {
 	At    func(t time.Duration, f func())
 	// Firing reports whether faults may be injected.
 	Firing func() bool
-	// Fire reports whether a drawn fault happens, and records it if so.
+	// Fire reports whether to inject a fault, and records the fault if so. drawn is the caller's random decision to
+	// inject it, which the run's settings may overrule.
 	Fire func(class swarm.Class, drawn bool) bool
 
-	// News and Levels are inputs for the member's next turn.
+	// News holds the results of finished I/O, and Levels holds current values such as free disk space. The member reads
+	// both the next time that its event loop runs.
 	News   *member.Storage
 	Levels *member.Levels
-	// Arrived must be called after each change to News or Levels.
+	// Arrived wakes the member to process new input. Call it after each change to the News or Levels field.
 	Arrived func()
-	// Written replaces Arrived if only News.Written has changed.
+	// Written notifies the member that a log write is durable. Call it instead of Env.Arrived if nothing but
+	// News.Written has changed.
 	Written func()
 	// FetchFailed reports a read error, which may stop the member.
 	FetchFailed func(f member.Fetched)
@@ -51,7 +54,7 @@ type Env struct {
 	Powerless func(err error) bool
 	// Fails stops the member with an error.
 	Fails func(err error)
-	// Abandon proposes to abort a restore.
+	// Abandon proposes a log entry that aborts the backup restore with the given ID.
 	Abandon func(restore uint64)
 	// MayDamage reports whether a snapshot of the member may be damaged now.
 	MayDamage func() bool
@@ -75,7 +78,8 @@ func New(env Env) (*Disk, *Snapshots) {
 
 func (env *Env) group() raft.GroupID { return env.Swarm.Limits.Group }
 
-// report runs change, which adds to the member's inputs, as soon as the member is not paused.
+// report runs a function that updates the member's inputs, and then wakes the member. If the member is paused, both
+// happen when it resumes.
 func (env *Env) report(change func()) {
 	env.Call(func() {
 		change()
@@ -87,15 +91,15 @@ func (env *Env) check(ok bool, invariant, format string, args ...any) {
 	env.History.Check(ok, invariant, format, args...)
 }
 
-// Trap is a crash that happens in the middle of the next write or step.
+// Trap is a pending crash, which is triggered in the middle of the next log write or snapshot operation.
 type Trap struct {
 	// Part is the fraction of the operation's duration that passes before the crash.
 	Part  float64
 	Crash func()
 }
 
-// triggerTrap schedules a trap's crash during an operation that begins now. While faults are off, it returns t, which
-// stays armed. Otherwise it returns nil.
+// triggerTrap schedules the pending crash t within a disk operation that begins now and has the given duration. It
+// returns nil, because t is then used up. While faults are off, it schedules nothing and returns t.
 func (env *Env) triggerTrap(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t

@@ -18,7 +18,7 @@ type install struct {
 	core.Install
 	s       *Snapshots
 	machine *member.Install
-	// onDisk is the installation that was opened last, or nil.
+	// onDisk is the store's handle for the partly downloaded snapshot. It is nil until that has been opened.
 	onDisk    snapshot.Installation
 	published raft.SnapshotMeta
 	// wakeAt is when the next timer fires, on [Snapshots.scheduleClock].
@@ -47,7 +47,8 @@ func (s *Snapshots) Install(next core.Install) {
 
 func (i *install) current() bool { return i.s.install == i }
 
-// run carries out the steps of the install's state machine until it has to wait.
+// run performs the actions of a snapshot install that i.machine asks for, such as requesting chunks, until the install
+// ends or has to wait.
 func (i *install) run() {
 	s, env := i.s, i.s.env
 	for i.current() {
@@ -86,7 +87,8 @@ func (i *install) run() {
 
 var errNoReply = errors.New("no reply in time")
 
-// send sends a request. The install's state machine gets every reply, even a duplicate or a late one.
+// send requests part of a snapshot from the member that has it. It passes every reply to i.machine, even a duplicate or
+// a late one.
 func (i *install) send(request member.InstallRequest) {
 	i.s.env.Carry(i.Addr, request.Bytes, func(reply []byte) {
 		i.s.run(func() error { return i.handle(request, reply, nil) }, i.onHandled)
@@ -102,7 +104,8 @@ func (i *install) handle(request member.InstallRequest, reply []byte, err error)
 	return i.machine.Err()
 }
 
-// onHandled continues after a reply.
+// onHandled continues the snapshot install after a request for a chunk was answered or has timed out, and reports the
+// progress to the member.
 func (i *install) onHandled(err error) {
 	if !i.current() {
 		return
@@ -149,7 +152,8 @@ func (i *install) onPublished(err error) {
 	r, err := s.Files.Open(i.published.Last)
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,
 		err)
-	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { // the member's loop may be busy for a while
+	// Report the finished install after a random delay, to simulate a busy event loop.
+	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() {
 		s.installEnded(member.InstallEnd{Meta: i.published, Reader: r})
 	})
 	s.collect()
@@ -173,7 +177,7 @@ func (s *Snapshots) Restore(r apply.Snapshot) {
 	env.History.Loaded(env.Member, meta, s.At(), &s.Machine.State)
 }
 
-// Serve answers a request. An invalid one gets no reply.
+// Serve answers another member's request for a chunk of a snapshot. An invalid request gets no reply.
 func (s *Snapshots) Serve(request []byte, answer func(reply []byte)) {
 	env := s.env
 	took := s.draw.Wait(env.Swarm.FetchTime)
@@ -198,7 +202,7 @@ func (s *Snapshots) Serve(request []byte, answer func(reply []byte)) {
 	})
 }
 
-// replyTimeout is how long a member waits for a reply.
+// replyTimeout returns how long a member waits for a snapshot chunk that it has requested.
 func (env *Env) replyTimeout() time.Duration {
 	w := env.Swarm
 	return 4*(8*w.LinkDelay+w.FetchTime+w.SnapshotTime) + w.Election/4

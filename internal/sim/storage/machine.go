@@ -9,7 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// newApplier makes an applier with an empty state machine, or with the database.
+// newApplier creates the member's applier with an empty state machine. A state machine that persists its own state
+// (s.database) is reused instead.
 func (s *Snapshots) newApplier() {
 	env := s.env
 	if env.Witness {
@@ -39,7 +40,8 @@ func (s *Snapshots) newApplier() {
 	s.Applier.Stage = func() (apply.Staged, error) { return s.Files.Stage() }
 }
 
-// beginBatch counts a batch, or fails it as a database does whose transaction can't be committed.
+// beginBatch runs before the state machine applies a batch, and updates the statistics. It sometimes returns an
+// injected error, to simulate a failed database transaction.
 func (s *Snapshots) beginBatch(b *fsm.Batch) error {
 	env, n := s.env, &s.env.Report.Batches
 	if env.Fire(swarm.WriteError, s.draw.Chance(env.Swarm.Rate[swarm.WriteError])) {

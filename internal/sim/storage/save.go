@@ -39,8 +39,9 @@ func (s *Snapshots) SetPolicy(every int) {
 	s.wakeSaver()
 }
 
-// overdue reports whether the policy must have called for a snapshot by now, even with its highest random threshold.
-// overdue is false while the schedule backs off, as it does after a failure and after a snapshot for another member.
+// overdue reports whether an automatic snapshot should have been taken by now. The number of entries that triggers a
+// snapshot is randomized, so overdue uses the highest possible value. It returns false during a backoff, which follows
+// a failed snapshot, or one taken for another member.
 func (s *Snapshots) overdue() bool {
 	if at, waits := s.schedule.Deadline(); waits && at > s.scheduleClock() {
 		return false
@@ -64,7 +65,7 @@ func (s *Snapshots) Offer() {
 	s.wakeSaver()
 }
 
-// ReplaceDamaged makes another snapshot due if the store has dropped the newest one.
+// ReplaceDamaged schedules a new snapshot if the store has discarded its newest snapshot as corrupt.
 func (s *Snapshots) ReplaceDamaged() {
 	if newest, _ := s.Files.Newest(); s.schedule.CheckNewest(newest.Last.Index) {
 		s.wakeSaver()
@@ -163,7 +164,8 @@ func (s *Snapshots) newSave(cut apply.Cut) *save {
 	return v
 }
 
-// next continues after a step.
+// next handles the result of one I/O step of taking a snapshot. It starts the next step, finishes the snapshot, or
+// aborts it after an error.
 func (v *save) next(err error) {
 	s, env := v.s, v.s.env
 	if err != nil {
@@ -185,7 +187,7 @@ func (v *save) next(err error) {
 	s.runSaver()
 }
 
-// published reports a snapshot that is durable.
+// published records that a new snapshot is durable, and notifies the Raft core after a random delay.
 func (v *save) published() {
 	s, env := v.s, v.s.env
 	env.Report.Snapshots.Saves++
@@ -209,7 +211,8 @@ func (s *Snapshots) reportOldest() {
 	s.reportSaved(meta)
 }
 
-// RepeatSaved reports the newest snapshot of the member's own state to the core once more.
+// RepeatSaved notifies the Raft core again of the last snapshot that the member took. That prompts the core to compact
+// its log.
 func (s *Snapshots) RepeatSaved() {
 	if s.saved.Last.Index > 0 {
 		s.reportSaved(s.saved)
@@ -223,14 +226,12 @@ func (s *Snapshots) reportSaved(meta raft.SnapshotMeta) {
 	s.env.report(func() { s.env.News.AddSaved(meta) })
 }
 
-// The steps of a save.
-
 func (v *save) create() (err error) {
 	v.w, err = v.s.Files.Create(v.cut.Meta())
 	return err
 }
 
-// write returns a step that writes 1/n of the remaining stream.
+// write returns a function that writes 1/n of the snapshot data that is still unwritten.
 func (v *save) write(n int) func() error {
 	return func() error {
 		size := len(v.state.Stream) / n
@@ -240,8 +241,8 @@ func (v *save) write(n int) func() error {
 	}
 }
 
-// addFile writes one cell to a file and adds that file to the snapshot. It then removes the original name, as a state
-// machine would.
+// addFile writes one key's value to a temporary file, and adds that file to the snapshot. It then deletes the temporary
+// file, as a real state machine would.
 func (v *save) addFile(i int) error {
 	files := v.s.disk.FS
 	name := fmt.Sprintf("cell-%d-%d", i, v.cut.Last.Index)

@@ -19,8 +19,9 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Snapshots holds a member's snapshots, and the state machine that is loaded from them. It uses the real store,
-// driven by package member's state machines. The goroutines of package snapshotter are simulated as chains of steps.
+// Snapshots holds a simulated member's snapshots, and the state machine that is loaded from them. It uses the
+// production snapshot store, and package member decides when to take and install snapshots. The background goroutines
+// of package snapshotter are replaced by sequences of simulated events.
 type Snapshots struct {
 	env  *Env
 	disk *Disk
@@ -28,34 +29,34 @@ type Snapshots struct {
 
 	Files   *snapshot.Files // nil while the member is down
 	Machine *register.Machine
-	// database is the state machine if it persists its own state, and survives while the member is down. Otherwise it
-	// is nil.
+	// database is set if the member's state machine persists its own state. Unlike other state machines, it is kept
+	// across restarts.
 	database *register.Database
-	// lostDatabase is the database that Damage took away, which Repair may put back.
+	// lostDatabase holds the persistent state machine whose loss [Snapshots.Damage] has simulated, so that
+	// [Snapshots.Repair] can put it back.
 	lostDatabase *register.Database
 	// Applier is the production applier, which runs Machine.
 	Applier *apply.Applier
 	Trap    *Trap
 	// Restored is the last entry of the newest snapshot that replaced the state while the member ran.
 	Restored raft.Index
-	// Held makes steps wait until a script calls [Snapshots.Release].
+	// Held blocks the I/O of taking and installing snapshots until a test calls [Snapshots.Release].
 	Held bool
 
 	schedule *member.SaveSchedule
 	// every is the mean number of entries between two snapshots, or 0 for no automatic snapshots.
 	every int
-	// wakeSaverAt is when the saver's timer fires, on [Snapshots.scheduleClock].
+	// wakeSaverAt is when to check next whether a snapshot is due, as a time on [Snapshots.scheduleClock].
 	wakeSaverAt time.Duration
 	// save is the snapshot being taken, or nil.
 	save *save
 	// saved is the newest snapshot that was reported to the core.
 	saved raft.SnapshotMeta
-	// unreported holds the saved snapshots that are about to be reported, oldest first.
+	// unreported holds the saved snapshots of which the Raft core has not been notified yet, oldest first.
 	unreported []raft.SnapshotMeta
 
-	// install is the install in progress, or nil.
 	install *install
-	// lastInstall is the state machine of the current or most recent install.
+	// lastInstall tracks the progress of the current or most recent snapshot install.
 	lastInstall *member.Install
 
 	// steps holds the scheduled steps that have not run yet.
@@ -73,11 +74,12 @@ type Snapshots struct {
 	// damagedUpTo is an index after which no snapshot is damaged.
 	damagedUpTo raft.Index
 
-	// leftByTrial is the last index of the state that the last interrupted trial restore left behind.
+	// leftByTrial is the state machine's last index right after the member failed while test-loading a backup. It is 0
+	// if that has never happened.
 	leftByTrial raft.Index
 }
 
-// Idle reports whether nothing is in progress or overdue.
+// Idle reports whether no snapshot is being taken or installed, and no automatic snapshot is overdue.
 func (s *Snapshots) Idle() bool {
 	return s.save == nil && s.install == nil && len(s.steps) == 0 && !s.overdue()
 }
@@ -101,7 +103,8 @@ func newSnapshots(env *Env) *Snapshots {
 	return s
 }
 
-// newDatabase makes an empty database, if the member has one.
+// newDatabase resets s.database to an empty persistent state machine, or to nil if this member is not configured to use
+// one.
 func (s *Snapshots) newDatabase() {
 	s.database, s.lostDatabase = nil, nil
 	if s.env.Swarm.Databases>>s.env.Index&1 == 1 && !s.env.Witness {
@@ -109,8 +112,8 @@ func (s *Snapshots) newDatabase() {
 	}
 }
 
-// At returns the index of the last entry in the state, according to the applier or the state machine, whichever is
-// later.
+// At returns the index of the last entry that the state machine reflects. A state machine that persists its own state
+// may be ahead of the applier.
 func (s *Snapshots) At() raft.Index { return max(s.Applier.Applied(), s.Machine.Last) }
 
 func (s *Snapshots) openIn(files vfs.FS) (*snapshot.Files, error) {
@@ -127,8 +130,8 @@ func (s *Snapshots) store() snapshot.Store {
 	return s.Files
 }
 
-// run carries out one step after a while. If the member crashes before that, the step may get half
-// way.
+// run performs a snapshot I/O operation after a random delay, and passes its error to the second function. If the
+// member crashes during the delay, the operation may be partly carried out.
 func (s *Snapshots) run(do func() error, then func(error)) {
 	env, w := s.env, s.env.Swarm
 	took, which, n := s.draw.Wait(env.Swarm.SnapshotTime), s.draw.Unit(), s.draw.Pick(5)
@@ -158,7 +161,7 @@ func (s *Snapshots) run(do func() error, then func(error)) {
 	env.After(took, run)
 }
 
-// Release ends Held, and carries out the steps that wait.
+// Release clears s.Held, and runs the snapshot operations that it has blocked.
 func (s *Snapshots) Release() {
 	s.Held = false
 	for _, run := range s.parked {
@@ -167,8 +170,8 @@ func (s *Snapshots) Release() {
 	s.parked = nil
 }
 
-// crash runs one of the pending steps, up to a random point, before the member goes down. The file system may already
-// have stopped.
+// crash simulates a crash during snapshot I/O. It may run one pending operation up to a random point, unless the file
+// system has already lost power. It then discards the in-memory snapshot state.
 func (s *Snapshots) crash() {
 	how, which, n := s.draw.Unit(), s.draw.Unit(), s.draw.Pick(14)
 	if s.Files != nil && len(s.steps) > 0 && how < 0.8 {
@@ -242,16 +245,16 @@ func (s *Snapshots) storeClock() time.Duration {
 	return time.Duration(float64(s.env.Clock()) * s.env.Swarm.SnapshotClockRate)
 }
 
-// scheduleSpeed returns how much faster scheduleClock runs than the member's clock. One second on scheduleClock takes a
-// quarter of an election timeout, so that pauses of up to a minute end within the run.
+// scheduleSpeed returns how much faster the clock for snapshot timers runs than the member's clock. One second on it
+// takes a quarter of an election timeout, so that backoffs of up to a minute end within a short simulation.
 func (s *Snapshots) scheduleSpeed() time.Duration {
 	return max(4*time.Second/s.env.Swarm.Election, 1)
 }
 
-// scheduleClock is the clock for the snapshot schedule and for installs.
+// scheduleClock returns the time on the accelerated clock that drives the timers for taking and installing snapshots.
 func (s *Snapshots) scheduleClock() time.Duration { return s.env.Clock() * s.scheduleSpeed() }
 
-// at runs f when scheduleClock shows t.
+// at schedules f for time t on [Snapshots.scheduleClock], which runs faster than the member's clock.
 func (s *Snapshots) at(t time.Duration, f func()) {
 	s.env.At((t+s.scheduleSpeed()-1)/s.scheduleSpeed(), f)
 }
@@ -347,7 +350,8 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 // EverDamaged reports whether a bit of a snapshot was inverted, or the database was lost.
 func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lostDatabase != nil }
 
-// Damaged reports whether a snapshot or the database was damaged, and no later snapshot has replaced it.
+// Damaged reports whether the simulator has corrupted a snapshot or erased the state machine's persistent state, and no
+// later snapshot has made up for it.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
 
 // notePublished notes that a snapshot is durable, whether it was taken here or installed.
@@ -368,7 +372,8 @@ func (s *Snapshots) Repair() {
 	}
 	for _, f := range slices.Backward(s.flips) { // undo in reverse order, because two flips may have hit the same byte
 		if b, ok := s.byteAt(f.name, f.at); !ok || b != f.left {
-			continue // another snapshot of the same entries has replaced the file
+			// The corrupted file has since been removed or replaced, so there is nothing to repair.
+			continue
 		}
 		err := s.disk.FS.FlipBit(f.name, f.at, f.bit)
 		s.env.check(err == nil || errors.Is(err, fs.ErrNotExist), "disk", "m%d: mend %s: %v",
@@ -387,7 +392,7 @@ func (s *Snapshots) byteAt(name string, at int64) (byte, bool) {
 	return b[0], n == 1 && file.Close() == nil
 }
 
-// ReadAll reads every snapshot whole.
+// ReadAll loads each of the member's snapshots, and checks its state against the committed log.
 func (s *Snapshots) ReadAll() {
 	for _, meta := range s.Files.All() {
 		if meta.Mark {
@@ -407,8 +412,9 @@ func (s *Snapshots) ReadAll() {
 	}
 }
 
-// Refuse records that the member can't start, because its log begins after its newest snapshot, or ends before its
-// database.
+// Refuse records that the member can't start because it lacks log entries. Either there is a gap between its newest
+// snapshot and its log, or its persistent state machine is ahead of its log. The run fails unless injected damage
+// explains that.
 func (s *Snapshots) Refuse(stored *logmanager.Stored, newest raft.SnapshotMeta, err error) {
 	env := s.env
 	lacks := errors.Is(err, raft.ErrCorrupt) && stored.Base.Index > newest.Last.Index

@@ -13,20 +13,21 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// scratch returns an empty store that no fault reaches.
+// scratch returns an empty snapshot store on a separate file system, where no faults are injected.
 func (s *Snapshots) scratch() *snapshot.Files {
 	files, err := s.openIn(vfs.NewMem(rand.New(rand.NewPCG(0, 0))))
 	s.expect("open a store", err)
 	return files
 }
 
-// WrongFile returns a valid backup of this group in another program's format. The state machine notices that only
-// after it has replaced part of its state.
+// WrongFile returns a well-formed backup whose content is in another application's format. Loading it fails only after
+// the state machine has already overwritten part of its state.
 func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	files := s.scratch()
 	w, err := files.Create(meta)
 	s.expect("create a snapshot", err)
-	_, _ = w.Write([]byte("version 2")) // Commit returns the error
+	// Any write error is also returned by w.Commit below.
+	_, _ = w.Write([]byte("version 2"))
 	_, err = w.Commit()
 	s.expect("commit a snapshot", err)
 	var b bytes.Buffer
@@ -34,8 +35,9 @@ func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	return b.Bytes()
 }
 
-// Try runs a trial restore of a backup. It returns nil if the member can't first take a snapshot of its own state. If
-// interrupted is set, the member fails while its state machine holds the backup.
+// Try test-loads a backup into the state machine, and then restores the member's own state from a snapshot. It returns
+// nil if the member can't take that snapshot first. If interrupted is set, the member fails while the backup is still
+// loaded.
 func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.Verdict {
 	backup, err := s.scratch().Stage()
 	s.expect("stage", err)
@@ -46,7 +48,8 @@ func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.
 		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, backup, own, interrupted) },
 	}.Try(t, backup)
 	if v != nil && errors.Is(v.Err, member.ErrNotTried) {
-		return nil // the operator tries again
+		// The backup could not be tested now. Give no verdict, so that the test is retried.
+		return nil
 	}
 	return v
 }
@@ -86,8 +89,8 @@ func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	return v.meta, nil
 }
 
-// onTrial reports whether the database still holds the state that an interrupted trial restore left. The member then
-// depends on its snapshot.
+// onTrial reports whether the persistent state machine still holds a backup that it was test-loading when the member
+// failed. If so, the member's real state exists only in its snapshot.
 func (s *Snapshots) onTrial() bool {
 	return s.database != nil && s.leftByTrial > 0 && s.database.Last == s.leftByTrial
 }

@@ -27,8 +27,8 @@ type Host struct {
 	Count   func(what string)
 }
 
-// Volume is the log that all members of a host share: the real store on a file system in memory,
-// and its writer as events.
+// Volume is the log that all members on a host share. It uses the production log store on an in-memory file system, and
+// replaces the writer goroutine with simulated events.
 type Volume struct {
 	host  Host
 	draw  *swarm.Stream
@@ -37,7 +37,8 @@ type Volume struct {
 	store *logmanager.Shared // nil while the host is down
 
 	queue, flight shard.Batch[*Disk]
-	// queuedAt and flightAt are when the first write in queue and in flight arrived, on the host's clock.
+	// queuedAt is when the oldest queued write was requested, and flightAt is when the oldest write in progress was.
+	// Both use the host's clock.
 	queuedAt, flightAt time.Duration
 	ticket             uint64 // identifies the write in progress
 	reclaiming         bool
@@ -47,8 +48,8 @@ type Volume struct {
 
 	// Held keeps writes from finishing until [Volume.Release] or a restart.
 	Held bool
-	// Reclaims is called before each change to a file while groups are moved and segments are freed.
-	// If it returns true, the power fails there.
+	// Reclaims is called before each file modification while the log frees old segments and copies their live entries.
+	// If it returns true, the host loses power at that point.
 	Reclaims func() bool
 }
 
@@ -60,10 +61,12 @@ func NewVolume(h Host, draw *swarm.Stream) *Volume {
 	return v
 }
 
-// Replace empties the volume of a host that is down. Each member needs [Disk.Replace].
+// Replace empties the shared log of a host that is down. The caller must also call [Disk.Replace] for each of the
+// host's members.
 func (v *Volume) Replace() {
 	if v.fs = vfs.NewMem(rand.New(&v.draw.Pcg)); v.draw.Chance(0.5) {
-		v.fs.UseDirectWrites(1024) // this also makes the store reuse segments
+		// Simulate direct I/O. In that mode the log store also reuses old segment files.
+		v.fs.UseDirectWrites(1024)
 	}
 }
 
@@ -130,7 +133,7 @@ func (v *Volume) Remove(d *Disk) {
 	d.env.check(err == nil, "disk", "m%d: remove: %v", d.env.Index, err)
 }
 
-// Add queues a member's write. Call [Volume.Start] after the last write of a turn.
+// Add queues a member's write. Call [Volume.Start] to write all queued writes as one batch.
 func (v *Volume) Add(d *Disk, w logmanager.Write) {
 	if len(v.queue.Writes) == 0 {
 		v.queuedAt = d.env.Clock()
@@ -173,7 +176,7 @@ func (v *Volume) Start() {
 	v.finishAfter(took)
 }
 
-// Release ends Held, and any stall.
+// Release clears v.Held, and makes the write in progress finish at once, even if a fault has stalled it.
 func (v *Volume) Release() {
 	v.Held = false
 	v.finishAfter(0)
@@ -230,7 +233,8 @@ func (d *Disk) written(w *logmanager.Write) {
 	}
 }
 
-// Reclaim lets the store copy groups' live entries forward and free old segments, until it has no more to do.
+// Reclaim frees old segments of the shared log until the store has nothing more to free. The store first copies any
+// entries that are still needed to the end of the log.
 func (v *Volume) Reclaim() {
 	env := v.env()
 	for steps, more := 0, true; more; steps++ {
@@ -276,7 +280,7 @@ func (v *Volume) prepare() error {
 	return err
 }
 
-// SetSpace sets how many bytes are free on the volume of a running host; negative: no limit.
+// SetSpace sets how many bytes are free on the disk of a running host. A negative value removes the limit.
 func (v *Volume) SetSpace(bytes int64) {
 	v.short = bytes >= 0
 	v.fs.SetSpace(bytes)
@@ -290,7 +294,8 @@ func (v *Volume) Room() int64 { return v.room }
 // Accepts reports whether a member's log can be loaded, created or removed without waiting.
 func (v *Volume) Accepts(d *Disk) bool { return d.Idle() && !v.short && !v.interrupted }
 
-// disturb is the default for Reclaims. It occasionally audits the volume, or injects a power loss.
+// disturb is the default for the Reclaims hook, which runs while old log segments are freed. It occasionally checks
+// that a power loss now would lose no data, and occasionally returns true to inject one.
 func (v *Volume) disturb() bool {
 	if v.draw.Chance(0.02) {
 		v.Audit()

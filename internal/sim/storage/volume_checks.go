@@ -12,10 +12,11 @@ const (
 	removed = "I97 nothing removed returns"
 )
 
-// Bounded is the invariant that limits the size of a shared log.
+// Bounded is the invariant name that a failure reports if a log shared by several groups takes too much disk space.
 const Bounded = "I98 the shared log is bounded"
 
-// findIn reads the member's part of a shared log. It returns false if the group is correctly absent.
+// findIn reads the member's part of a log that several groups share. If the member's group was removed or not yet
+// created there, findIn checks that the log has no trace of it, and returns false.
 func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, checkers.Shadow, bool) {
 	env, group := d.env, d.env.group()
 	stored, err := store.Load(group)
@@ -41,10 +42,12 @@ func (v *Volume) Audit() {
 	}
 }
 
-// CheckSize checks the size of the log's files. The limit is three times the size of the live entries, plus four
-// segments of slack, the last segment and the spare.
+// CheckSize checks that the log's files take at most three times the size of the live entries, plus six segments: the
+// active segment, a preallocated one, and four of slack.
 func (v *Volume) CheckSize() {
-	const overhead, otherFiles = 300, 5 << 10 // overhead is per group; otherFiles are the lock and the watermark
+	// overhead is the number of extra bytes allowed for each group. otherFiles is the allowance for the log's lock file
+	// and WATERMARK file.
+	const overhead, otherFiles = 300, 5 << 10
 	env, live := v.env(), 0
 	for _, d := range v.disks {
 		live += d.env.History.Bytes(d.env.Member) + overhead
