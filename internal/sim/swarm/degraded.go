@@ -1,7 +1,7 @@
 package swarm
 
-// drawDegraded draws lasting faults for a third of the seeds. After the safety phase only a
-// majority heals there, and the other members keep some of these faults.
+// drawDegraded chooses the parameters of long-lasting faults, such as dead links and hung disks. In a third of the
+// runs, a minority of the members has such faults for a while after the random faults have ended.
 func (w *Swarm) drawDegraded(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	for c := Lane; c <= Hang; c++ {

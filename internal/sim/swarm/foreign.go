@@ -17,12 +17,14 @@ func (w *Swarm) MakeForeign() {
 	} {
 		w.On[c] = false
 	}
-	w.FollowLeader = max(w.FollowLeader, 0.7) // followers refuse commands
+	// Send most client requests to the leader, because followers can't forward commands in another library's protocol.
+	w.FollowLeader = max(w.FollowLeader, 0.7)
 }
 
 // ID returns the id of a machine.
 func (w *Swarm) ID(machine int) raft.PeerID {
-	if w.Limits.Foreign { // such a library derives the ID from the address
+	// Use the ID that the other Raft library would derive from the machine's address.
+	if w.Limits.Foreign {
 		return raft.PeerID(fmt.Sprintf("m%d_1", machine))
 	}
 	return raft.PeerID(fmt.Sprintf("m%d", machine))

@@ -2,13 +2,15 @@ package swarm
 
 import "time"
 
-// Hostile is a machine with a certificate of the cluster that follows no rule: a non-member, or a
-// learner, which may be removed. It sends only under its own id, as its certificate allows no
-// other.
+// Hostile configures a simulated attacker: a machine that has a valid certificate for the cluster, and sends forged
+// messages. It is either a non-member or a learner, which may later be removed. It can't impersonate other members,
+// because its certificate is bound to its own ID.
 type Hostile struct {
-	On      bool
-	Learner bool          // the machine starts as a learner
-	Removed bool          // the learner is removed soon
+	On bool
+	// Learner makes the attacker start as a learner of the group, rather than as a non-member.
+	Learner bool
+	// Removed makes the operator remove the attacker from the group early in the run, if the attacker is a learner.
+	Removed bool
 	Gap     time.Duration // mean time between two forged messages
 	Replays float64       // fraction of messages that replay a received message
 }

@@ -8,15 +8,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Hosts holds the parameters that a seed draws for the phase with shared hosts.
+// Hosts holds the random parameters for the part of a run in which several Raft groups share each machine.
 type Hosts struct {
 	// Groups holds each group's parameters. Those that concern machines and links are the same in all groups.
 	Groups []Swarm
-	// Sleepless is a bit mask of the machines that exchange no Host heartbeats.
+	// Sleepless is a bit mask of the machines that exchange no process-level heartbeats, so that their groups can't
+	// pause their own heartbeats when idle.
 	Sleepless uint
-	// Fills makes the first group fill log segments, so that the other groups' entries are moved.
+	// Fills makes the first group write large commands. To free old segments, the shared log must then copy the other
+	// groups' entries to new ones.
 	Fills bool
-	// Gap is the mean time between the faults that only hosts have.
+	// Gap is the mean time between the faults that are specific to machines with several groups, such as a full shared
+	// log.
 	Gap time.Duration
 }
 
@@ -28,7 +31,7 @@ func GroupSeed(seed uint64, group int) uint64 {
 // GroupID returns the id of one of the groups on the hosts.
 func GroupID(group int) raft.GroupID { return raft.GroupID(fmt.Sprintf("g%d", group)) }
 
-// DrawHosts returns the hosts of a seed.
+// DrawHosts derives from seed the parameters for simulating several Raft groups on shared machines.
 func DrawHosts(seed uint64) Hosts {
 	r := NewStream(seed, 13)
 	machines, groups := [...]int{3, 3, 3, 4, 4, 5}[r.Pick(6)], r.Number(1, 8)
@@ -47,19 +50,22 @@ func DrawHosts(seed uint64) Hosts {
 	return h
 }
 
-// shareMachines adapts one group's parameters for use by several groups. Each group's faults also hit the other groups.
-// So it makes faults rarer, to leave the groups time to fall asleep between faults.
+// shareMachines adapts one group's parameters for several groups on the same machines. It makes faults rarer, because
+// each group's faults also hit the others, and the groups need time to become quiescent between faults.
 func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.Length = r.Between(12*w.Election, 32*w.Election)
 	w.Heartbeat = w.Election / time.Duration(4+r.Pick(3))
 	w.Limits.HeartbeatInterval, w.Limits.SuspicionTimeout = w.Heartbeat, 3*w.Heartbeat
 	rarer := time.Duration(groups * r.Number(1, 8))
 	for c := range Classes {
-		if c != Restore && c != Snap { // these two affect only one group, which has few entries
+		// Don't make backup restores and extra snapshots rarer. Each affects only one group, which has few entries.
+		if c != Restore && c != Snap {
 			w.Gap[c] *= rarer
 		}
 	}
-	w.Rate[Damage] = max(w.Rate[Damage], 0.3) // damage needs a restart, and restarts are rarer here
+	// Raise the probability of snapshot damage. It is injected only when a member restarts, and crashes were just made
+	// rarer.
+	w.Rate[Damage] = max(w.Rate[Damage], 0.3)
 	for _, c := range []Class{Delay, Duplicate, SlowApply} {
 		w.Span[c] = min(w.Span[c], 4*w.Election)
 	}
@@ -75,7 +81,9 @@ func (w *Swarm) drawTenant(r *Stream, machines int, fills bool) {
 	w.Members = [...]int{1, 2, 3, 3, 3, 3, 3, machines, machines, machines}[r.Pick(10)]
 	w.Clients, w.Visitors, w.Watcher = r.Pick(3), r.Pick(8)/7, false
 	w.ThinkTime = r.Between(w.Election, 20*w.Election)
-	if reads := r.Chance(0.3); reads && w.Leases.On { // read while leases expire, and soon after
+	// Sometimes use one client that reads about twice per election timeout, so that reads arrive around the time when a
+	// lease expires.
+	if reads := r.Chance(0.3); reads && w.Leases.On {
 		w.Clients, w.ReadShare, w.FollowLeader, w.ThinkTime = 1, 0.9, 0.8, w.Election/2
 	}
 	if fills {

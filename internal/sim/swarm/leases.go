@@ -4,17 +4,19 @@ import "time"
 
 // Leases holds the parameters that a seed draws for leases, and for other reads that depend on one member's clock.
 type Leases struct {
-	On       bool          // clients read in every mode
+	// On makes clients use lease reads and reads with bounded staleness, in addition to read index reads.
+	On       bool
 	Reads    uint          // bit mask of the machines with Options.LeaseReads
 	Work     float64       // probability that a member has work that only the leader may do
 	Local    float64       // fraction of reads that are served locally if possible
 	MaxStale time.Duration // the longest staleness that a read allows
 }
 
-// ClockDrift is the fraction of a lease by which the simulated clocks may be wrong. Half of ClockDrift covers unnoticed
-// suspensions, because the wall clock may be off by a quarter of ClockDrift in either direction. The other half must
-// cover clock rates of 0.9 to 1.1. So a lease lasts at most 0.8/0.9 of an election timeout, and a follower's lease
-// promise at least 1/1.1.
+// ClockDrift is the fraction by which simulated leaders shorten their leases to allow for clock errors.
+//
+// A lease is thus 0.6 election timeouts long. An undetected suspension can extend it by half of ClockDrift, to 0.8. On
+// the slowest simulated clock that takes 0.8/0.9 = 0.89 real election timeouts. This is safe, because even on the
+// fastest clock a follower refuses to vote for 1/1.1 = 0.91.
 const ClockDrift = 0.4
 
 func (w *Swarm) drawLeases(r *Stream) {

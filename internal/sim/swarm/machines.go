@@ -1,6 +1,7 @@
 package swarm
 
-// drawMachines draws which state machines apply batches, and whether result types vary.
+// drawMachines randomly chooses which state machines implement fsm.BatchApplier, and whether commands return results of
+// different Go types.
 func (w *Swarm) drawMachines(r *Stream) {
 	on, everywhere, some := r.Chance(0.6), r.Chance(0.5), uint(r.Pick(1<<(maxMachines+1)))
 	if everywhere {

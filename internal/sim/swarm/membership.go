@@ -10,15 +10,18 @@ import (
 
 // Membership holds the parameters that a seed draws for membership changes and leadership transfers.
 type Membership struct {
-	Changes    bool          // the operator makes requests in this run
-	Spares     int           // machines outside the first configuration
-	Gap        time.Duration // mean time between two requests
-	Patience   time.Duration // longest time that a caller waits for a change
-	Astray     float64       // probability of asking a member that does not lead
-	Users      float64       // probability that a request is a user's call, which any member forwards
-	Transfers  float64       // probability that a request is a transfer of leadership
-	Sense      float64       // probability that an edit makes sense for the configuration
-	Moves      float64       // probability that a machine moves to its new address
+	Changes  bool          // the operator makes requests in this run
+	Spares   int           // machines outside the first configuration
+	Gap      time.Duration // mean time between two requests
+	Patience time.Duration // longest time that a caller waits for a change
+	Astray   float64       // probability of asking a member that does not lead
+	// Users is the probability that an admin request is made like a user's API call, at any member, which forwards it
+	// to the leader. Other requests are submitted directly.
+	Users     float64
+	Transfers float64 // probability that a request is a transfer of leadership
+	Sense     float64 // probability that an edit makes sense for the configuration
+	// Moves is the probability that a machine really moves when a membership change assigns it a new address.
+	Moves      float64
 	Priorities bool
 	Lost       bool // a voter may be lost for good
 	Retires    bool // removed machines are switched off when the faults end
@@ -33,7 +36,7 @@ func (w *Swarm) Machines() int {
 	return n
 }
 
-// maxMachines keeps runs short.
+// maxMachines limits the number of initial voters plus spare machines, so that simulations stay fast.
 const maxMachines = 9
 
 func (w *Swarm) drawMembership(r *Stream) {
@@ -138,8 +141,8 @@ func fits(kind message.EditKind, c *raft.Configuration, id raft.PeerID) bool {
 	return member
 }
 
-// replace returns an edit that makes the first machines of the pool the voters, and up to two further machines the
-// learners.
+// replace returns an edit that replaces the whole membership. The first few peers in pool become voters, and up to two
+// more become learners. The random number u decides how many.
 func replace(pool []raft.Peer, u float64) message.Edit {
 	voters := 1 + Scale(u, min(5, len(pool)))
 	learners := min(len(pool), voters+Scale(u*7-float64(int(u*7)), 3))

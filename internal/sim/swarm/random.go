@@ -8,10 +8,9 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// Stream is one source of random numbers. Every link direction, disk, member, fault class and
-// client has its own. So suppressing one fault, which shrinking does, leaves all other draws alone.
-// Every method draws exactly once, and a decision always takes the same number of draws, whatever
-// the outcome.
+// Stream is an independent source of random numbers. Every link direction, disk, member, fault class and client has its
+// own. Each method consumes exactly one number, and callers consume the same count whatever they decide. So a fault can
+// be suppressed, to minimize a failing run, without changing any other random choice.
 type Stream struct{ Pcg rand.PCG }
 
 // NewStream returns the stream with that id under a seed.

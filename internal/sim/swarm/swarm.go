@@ -10,69 +10,75 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Group is the group of all members.
+// Group is the Raft group ID in simulations of a single group.
 const Group = raft.GroupID("g")
 
 // Class is a kind of fault.
 type Class uint8
 
-// The kinds of fault. A batch of seeds in which one never fires proves nothing about it (I35).
+// These are the kinds of fault. A large batch of runs fails if any kind was never injected, because that kind would be
+// untested.
 const (
-	Drop         Class = iota // a message is lost
-	Duplicate                 // a message arrives twice
-	Delay                     // a message is late by up to seconds
-	Reorder                   // a message overtakes an earlier one of its link
-	OneWay                    // a link is cut in one direction
-	Partition                 // two sides can't reach each other
-	Bridge                    // two sides share one member
-	Isolate                   // the leader is cut off: in both directions, or in one
-	Crash                     // a member loses power; what was not synced is lost, torn or kept
-	Kill                      // a member's process dies; what it wrote stays, synced or not
-	CrashInWrite              // power loss during a write
-	CrashInBoot               // power loss while the store is being opened
-	CrashAll                  // every member loses power at once
-	Storm                     // one member crashes again and again
-	Pause                     // a member is paused, and then finds that its clock has moved on
-	SlowWrite                 // a write takes up to a second
-	Stall                     // a write takes 1 to 20 election timeouts
-	WriteError                // a write fails and stops the member, or a read of old entries fails
-	SlowApply                 // the state machine takes long
-	// With snapshots only:
-	Corrupt         // a byte of a chunk of a snapshot, or of the request for it, changes on its way
-	WrongReply      // a snapshot request gets the reply to another request
-	SnapshotError   // a file operation fails while a snapshot is taken or installed
-	Damage          // a bit of a snapshot on disk flips while the member is down
-	Lag             // a member is cut off long enough to need a snapshot
-	Snap            // a member takes a snapshot that is not due
-	Compact         // a member compacts its log at an odd time
+	Drop      Class = iota // a message is lost
+	Duplicate              // a message arrives twice
+	Delay                  // a message is late by up to seconds
+	Reorder                // a message overtakes an earlier one of its link
+	OneWay                 // a link is cut in one direction
+	Partition              // two sides can't reach each other
+	// Bridge partitions the network into two sides, except for one member that can reach both.
+	Bridge
+	Isolate      // the leader is cut off: in both directions, or in one
+	Crash        // a member loses power; what was not synced is lost, torn or kept
+	Kill         // a member's process dies; what it wrote stays, synced or not
+	CrashInWrite // power loss during a write
+	CrashInBoot  // power loss while the store is being opened
+	CrashAll     // every member loses power at once
+	Storm        // one member crashes again and again
+	Pause        // a member is paused, and then finds that its clock has moved on
+	SlowWrite    // a write takes up to a second
+	Stall        // a write takes 1 to 20 election timeouts
+	WriteError   // a write fails and stops the member, or a read of old entries fails
+	SlowApply    // the state machine takes long
+	// The faults from Corrupt to BadBackup occur only in runs that take snapshots. Runs with witnesses may have Lag
+	// regardless.
+	Corrupt       // a byte of a chunk of a snapshot, or of the request for it, changes on its way
+	WrongReply    // a snapshot request gets the reply to another request
+	SnapshotError // a file operation fails while a snapshot is taken or installed
+	Damage        // a bit of a snapshot on disk flips while the member is down
+	Lag           // a member is cut off long enough to need a snapshot
+	Snap          // a member takes a snapshot that is not due
+	// Compact makes a member compact its log at a random moment.
+	Compact
 	CrashInSnapshot // power loss while a snapshot is taken, installed, published or removed
 	Restore         // an older backup is restored into the group
 	BadBackup       // the backup is damaged, and nobody has verified it
-	// With or without snapshots:
+	// The faults from here on also occur in runs without snapshots.
 	Break   // a connection ends although both processes live
 	Noticed // a process dies, and its peers notice that the connections end
-	Lane    // one lane of a link is cut: entries, control messages or fetches
-	Hang    // a state machine does not return until the member restarts
+	// Lane blocks one kind of traffic on a link: entries, control messages or snapshot transfers.
+	Lane
+	Hang // a state machine does not return until the member restarts
 	// LoseDisk restarts a member with an empty data directory, or with an older copy, if the others are a quorum.
 	LoseDisk
-	// With leases only:
+	// Suspend and SetClock occur only in runs that use leases.
 	Suspend  // a machine is suspended: its monotonic clock stands still, and the wall clock does not
 	SetClock // a wall clock is set forward or back
 	// Tune changes the timeouts and the snapshot policy of running members.
 	Tune
 	Away // a voter is cut off until the faults end, and misses membership changes
-	// Lasting faults, while a majority is healthy:
-	DeadLink    // a link delivers nothing in one direction
-	DeadLane    // a link drops only entries, or only control messages, in one direction
-	DeadDisk    // no write to the log ends
+	// The faults from DeadLink to DeadMember spare a majority, and last until the simulator repairs the cluster.
+	DeadLink // a link delivers nothing in one direction
+	DeadLane // a link drops only entries, or only control messages, in one direction
+	// DeadDisk makes every write to a member's log hang.
+	DeadDisk
 	DeadMachine // a state machine does not return
 	DeadMember  // a member is switched off
-	// From a hostile machine, until the end:
+	// A simulated attacker sends forged messages until the run ends.
 	Forged  // a false message
 	Classes // the number of classes
 )
 
-// String returns the class as the -only flag takes it.
+// String returns the name of the fault class, in the form that the simulator's -only test flag accepts.
 func (c Class) String() string {
 	return [...]string{"drop", "duplicate", "delay", "reorder", "one-way", "partition", "bridge",
 		"isolate",
@@ -90,32 +96,40 @@ func (c Class) Lasting() bool { return c >= DeadLink }
 // Swarm holds all parameters that a seed draws before its run. Varying them between runs (swarm testing) finds
 // defects that constant fault rates miss.
 type Swarm struct {
-	Members   int // number of initial voters
-	Clients   int
-	Keys      int
-	Length    time.Duration // duration of the safety phase
+	Members int // number of initial voters
+	Clients int
+	Keys    int
+	// Length is the duration of a run's first phase, in which random faults are injected.
+	Length    time.Duration
 	Election  time.Duration
 	Heartbeat time.Duration
 
-	On   [Classes]bool          // which faults may happen
-	Rate [Classes]float64       // probability, for faults of single messages and writes
-	Gap  [Classes]time.Duration // mean time between episodes, for the other faults
-	Span [Classes]time.Duration // longest duration of an episode or delay
+	On   [Classes]bool    // which faults may happen
+	Rate [Classes]float64 // probability, for faults of single messages and writes
+	// Gap is the mean time between two faults of a class, for faults that a timer triggers, such as partitions and
+	// crashes.
+	Gap [Classes]time.Duration
+	// Span is the longest time that a fault of each class lasts, such as a partition or a message's delay.
+	Span [Classes]time.Duration
 
-	// LinkBytesPerSecond is the speed of a link in each direction; 0: unlimited. A message that would
-	// wait behind more than LinkQueueBytes is dropped.
+	// LinkBytesPerSecond is the speed of a link in each direction, or 0 for no limit. A message is dropped if more than
+	// LinkQueueBytes are already queued on its link.
 	LinkBytesPerSecond int
 	LinkQueueBytes     int
 
-	LinkDelay   time.Duration // mean delay of a message
-	SendDelay   time.Duration // longest time between an output and its messages leaving
+	LinkDelay time.Duration // mean delay of a message
+	// SendDelay is the longest time from when a member produces a message until the message enters the network.
+	SendDelay   time.Duration
 	WriteTime   time.Duration // mean duration of a log write
 	ApplyTime   time.Duration // mean duration of applying a batch
 	FetchTime   time.Duration // mean duration of a log read
 	RestartTime time.Duration // longest time until a crashed member restarts
-	Linger      float64       // probability that a turn is delayed, so that inputs accumulate
-	CutInFlight bool          // a cut also loses messages in flight
-	Prepare     float64       // probability that a spare segment is prepared after a write
+	// Linger is the probability that a member's event loop runs late, so that it handles several inputs at once.
+	Linger float64
+	// CutInFlight makes a partition also drop the messages that were already in flight when it began.
+	CutInFlight bool
+	// Prepare is the probability that the log store preallocates its next segment file after a write.
+	Prepare float64
 
 	SegmentBytes int
 	ThinkTime    time.Duration // mean time between a client's operations
@@ -124,35 +138,43 @@ type Swarm struct {
 	Burst        int // most commands in one proposal
 	ValueBytes   int
 	FollowLeader float64
-	Visitors     int  // clients that use sessions
-	Watcher      bool // the first client only reads, with a short timeout, from apparent leaders
-	SameJitter   bool // two members draw the same random election timeouts
+	Visitors     int // clients that use sessions
+	// Watcher makes the first client send only reads, with a short timeout, to members that believe they are the
+	// leader.
+	Watcher    bool
+	SameJitter bool // two members draw the same random election timeouts
 
-	Snapshots         bool          // members take snapshots in this run
-	SnapshotEvery     int           // mean number of entries between two snapshots, or 0
-	KeepSnapshots     int           // how many snapshots a member keeps
-	SnapshotTime      time.Duration // mean time of one step
-	SnapshotClockRate float64       // speedup of the clock that expires unused snapshots
-	SnapshotPadding   int           // extra bytes in each snapshot
-	Databases         uint          // bit mask of the machines that persist their own state
-	AuditRate         float64       // probability of checking what a power loss would leave on disk
+	Snapshots     bool // members take snapshots in this run
+	SnapshotEvery int  // mean number of entries between two snapshots, or 0
+	KeepSnapshots int  // how many snapshots a member keeps
+	// SnapshotTime is the mean duration of one I/O operation while a snapshot is taken or installed.
+	SnapshotTime time.Duration
+	// SnapshotClockRate is how many times faster the snapshot store's clock runs than the member's, so that unused
+	// snapshots expire within a run.
+	SnapshotClockRate float64
+	SnapshotPadding   int     // extra bytes in each snapshot
+	Databases         uint    // bit mask of the machines that persist their own state
+	AuditRate         float64 // probability of checking what a power loss would leave on disk
 
-	Batchers uint // bit mask of the machines that apply batches
+	// Batchers is a bit mask of the machines whose state machine implements fsm.BatchApplier.
+	Batchers uint
 	Results  checkers.Results
 
 	Membership Membership
-	Degraded   bool // only a majority heals at first
-	Hostile    Hostile
-	Leases     Leases
-	Witnesses  Witnesses
+	// Degraded adds a phase after the random faults, in which only a majority is repaired and must serve clients alone.
+	Degraded  bool
+	Hostile   Hostile
+	Leases    Leases
+	Witnesses Witnesses
 
 	Limits core.Options
 
-	// Portable stores the data in a form that another library can take back. Only scenarios set it.
+	// Portable makes members store their data in the format of another Raft library, so that a group can migrate back
+	// to that library. Only scripted tests set it.
 	Portable bool
 }
 
-// Draw returns the swarm of a seed.
+// Draw derives the random parameters of a simulation run from seed.
 func Draw(seed uint64) Swarm {
 	r := NewStream(seed, 1)
 	w := Swarm{Members: [...]int{1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 5, 7, 7}[r.Pick(16)]}
@@ -261,14 +283,15 @@ func (w *Swarm) drawLimits(r *Stream) {
 		MaxPendingReads: limit(4, 1000),
 		CacheBytes:      limit(2048, 1<<20),
 	}
-	if w.LinkBytesPerSecond > 0 { // a message takes no longer than eight heartbeats
+	// On a slow link, limit the batch size so that sending one batch takes at most eight heartbeat intervals.
+	if w.LinkBytesPerSecond > 0 {
 		batch := &w.Limits.Replication.BatchBytes
 		*batch = min(*batch, 8*int(float64(w.LinkBytesPerSecond)*w.Heartbeat.Seconds()))
 	}
 }
 
-// drawSnapshots draws the snapshot parameters. Like the functions below, it has its own random stream, so that other
-// draws don't depend on it.
+// drawSnapshots randomly chooses the snapshot parameters. r must be a separate random stream, so that changes to this
+// function don't affect the other parameters.
 func (w *Swarm) drawSnapshots(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	w.Snapshots = r.Chance(0.75)
@@ -307,7 +330,8 @@ func (w *Swarm) drawSnapshots(r *Stream) {
 	}
 }
 
-// drawRestores draws the restore faults, and makes commands large enough for the chunks of a backup.
+// drawRestores randomly chooses whether and how often backups are restored during the run. If they are, it raises
+// MaxCommandBytes to fit a chunk of a backup.
 func (w *Swarm) drawRestores(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	on, bad, room := r.Chance(0.67), r.Chance(0.5), r.Number(80, 400)
@@ -321,7 +345,8 @@ func (w *Swarm) drawRestores(r *Stream) {
 	}
 }
 
-// drawVisitors draws the number of session clients, and makes commands large enough for session entries.
+// drawVisitors randomly chooses how many clients use sessions. If any do, it raises MaxCommandBytes to fit a command
+// with its session header.
 func (w *Swarm) drawVisitors(r *Stream) {
 	if some, n := r.Chance(0.5), r.Number(1, 4); some {
 		w.Visitors = n
@@ -347,7 +372,8 @@ func (w *Swarm) drawLinks(r *Stream) {
 // heartbeatBytes is the size of a heartbeat on a link, or of any other message without its content.
 const heartbeatBytes = 150
 
-// MakeRoom makes commands large enough for a user's command of that size, also in a session.
+// MakeRoom raises the size limits so that a command with a payload of the given size is accepted, even with a session
+// header.
 func (w *Swarm) MakeRoom(bytes int) {
 	w.ValueBytes = max(w.ValueBytes, bytes)
 	w.Limits.MaxCommandBytes = max(w.Limits.MaxCommandBytes,

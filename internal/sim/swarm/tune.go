@@ -1,7 +1,7 @@
 package swarm
 
-// MostTuned is the largest factor by which Tune lengthens a member's timeouts. It never shortens the election or
-// suspicion timeout, because I34 is checked against the swarm's values.
+// MostTuned is the largest factor by which the Tune fault lengthens a running member's timeouts. That fault never
+// shortens the timeouts that trigger elections, because the check for premature elections uses their initial values.
 const MostTuned = 3
 
 func (w *Swarm) drawTuning(r *Stream) {

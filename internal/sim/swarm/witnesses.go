@@ -2,11 +2,16 @@ package swarm
 
 import "github.com/jraft-go/jraft/raft"
 
-// Witnesses holds the parameters that a seed draws for witnesses. Limits.CatchUpBytes limits a witness's log.
+// Witnesses holds a run's random parameters for witnesses, which are voters without a state machine. The size limit of
+// a witness's log is set separately, in Swarm.Limits.CatchUpBytes.
 type Witnesses struct {
-	Machines uint    // bit mask of the machines that start as witnesses
-	Aimed    float64 // probability that a change replaces a witness or a full voter, or adds one
-	Mistaken float64 // probability that a machine is added, or started empty, as the wrong kind
+	Machines uint // bit mask of the machines that start as witnesses
+	// Aimed is the probability that a random membership change is turned into one that adds a spare witness or regular
+	// voter, and removes a voter of the same kind if there is one.
+	Aimed float64
+	// Mistaken is the probability that the operator confuses a witness with a regular member, when adding a machine or
+	// restarting it with an empty disk.
+	Mistaken float64
 }
 
 // On reports whether the seed has witnesses.
@@ -14,7 +19,7 @@ func (x *Witnesses) On() bool { return x.Machines != 0 }
 
 const witnessStream = 258
 
-// HasWitnesses reports whether [Swarm.DrawWitnesses] gives a seed any.
+// HasWitnesses reports whether the run with this seed should have witnesses, which [Swarm.DrawWitnesses] then adds.
 func HasWitnesses(seed uint64) bool { return NewStream(seed, witnessStream).Chance(0.19) }
 
 // DrawWitnesses turns the group into one with a witness: two, three or four full voters, and a
@@ -37,7 +42,8 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 		lag, lose := r.Chance(0.5), r.Chance(0.3)
 		w.On[Lag], w.On[LoseDisk] = w.On[Lag] || lag, w.On[LoseDisk] || lose
 	}
-	// A log knows its size only in steps of 256 KiB, so it takes large commands to reach a limit.
+	// Sometimes give the witness's log a small size limit. A log measures its size with a granularity of 256 KiB, so
+	// such runs also need large commands to reach the limit.
 	small, limit := r.Chance(0.3), r.Number(1<<10, 128<<10)
 	if small {
 		w.Limits.CatchUpBytes = int64(limit)
