@@ -2,9 +2,9 @@ package engine
 
 import "sync/atomic"
 
-// Budget is a memory limit, in bytes, that members share. A member may take more only if the amount that it already
-// holds does not exceed what would remain free. So a stuck member leaves space for the others, and a single busy member
-// can still use half of the budget. A nil Budget has no limit.
+// Budget is a memory limit, in bytes, that members share. An allocation succeeds only if it leaves at least as many
+// bytes free as the allocating member already uses. So a stuck member can't exhaust the budget, while a single busy
+// member can still use half of it. A nil Budget has no limit.
 type Budget struct {
 	limit int64
 	used  atomic.Int64
@@ -13,8 +13,8 @@ type Budget struct {
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Take charges more bytes to the budget, and reports whether they fit. held is the amount that the member already
-// holds.
+// Take tries to reserve additional bytes for a member, and reports whether it did. The arguments are the bytes that the
+// member has already reserved, and the bytes to add.
 func (b *Budget) Take(held, more int64) bool {
 	for b != nil {
 		used := b.used.Load()
@@ -28,7 +28,7 @@ func (b *Budget) Take(held, more int64) bool {
 	return true
 }
 
-// Fits reports whether Take would succeed now.
+// Fits reports whether [Budget.Take] could reserve the additional bytes now. It reserves nothing.
 func (b *Budget) Fits(held, more int64) bool { return b == nil || held <= b.limit-b.Used()-more }
 
 // Release returns bytes to the budget.

@@ -1,6 +1,6 @@
-// Package engine runs shards in real time. It has the goroutines that all members on one log share:
-// one for each shard, one that writes the log, and a few that read it. Their number does not depend
-// on the number of members.
+// Package engine provides the goroutines that are shared by all Raft members that use one log store. The members are
+// divided into shards, and each shard has one event loop. One more goroutine writes the log, and a few read it. The
+// number of goroutines does not depend on the number of members.
 package engine
 
 import (
@@ -17,11 +17,13 @@ import (
 
 // Options configure an [Engine]. All fields are required, and none of the functions may block.
 type Options struct {
-	Store           logmanager.Store // the caller closes the store after [Engine.Stop]
+	// Store is the log store. The caller must close it after [Engine.Stop].
+	Store           logmanager.Store
 	Send            func(addr string, msgs []raft.Message)
 	Shards, Readers int
-	Epoch           time.Time // deadlines are durations since Epoch
-	Logger          *slog.Logger
+	// Epoch is the zero point of the engine's clock: all deadlines are durations since this time.
+	Epoch  time.Time
+	Logger *slog.Logger
 
 	// Synced is called with the duration of each write to the log.
 	Synced func(took time.Duration)
@@ -30,8 +32,8 @@ type Options struct {
 	// Shed is called with the groups that must compact their logs so that a [SharedStore] can free space, largest
 	// first.
 	Shed func(groups []raft.GroupID)
-	// Failed is called with an error that is fatal for all members. The members still get turns, in which they must
-	// stop.
+	// Failed is called with an error that is fatal for all members. The event loops keep running, and the members must
+	// stop themselves.
 	Failed func(err error)
 }
 
@@ -97,13 +99,17 @@ func guard(where string, f func(), failed func(error)) {
 
 // Stats are an engine's counters since it started.
 type Stats struct {
-	Turns  uint64 // iterations of the shards' loops
-	Served uint64 // turns of members within those iterations
-	// Waited is the sum, over all iterations, of the longest time that a member waited for its turn.
+	// Turns counts the iterations of all event loops.
+	Turns uint64
+	// Served counts how often an event loop has run a member. One iteration can run many members.
+	Served uint64
+	// Waited measures scheduling delay. Each event loop iteration adds the longest time that one of its members had
+	// waited to run.
 	Waited time.Duration
 	Syncs  uint64 // batches of writes that were made durable
-	Writes uint64 // the members' writes in those batches
-	Room   int64  // the log's free space, see [Engine.Room]
+	// Writes counts the individual log writes that were made durable. One sync can cover many writes.
+	Writes uint64
+	Room   int64 // the log's free space, see [Engine.Room]
 }
 
 // Stats returns the counters.

@@ -9,23 +9,31 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// loop runs the turns of one shard, either in its own goroutine or in a goroutine that delivers an input (see
-// [Slot.Serve]). A turn never waits for a disk, the network or a state machine.
+// loop is the event loop of one shard, which is a set of members. An iteration runs either in the loop's own goroutine,
+// or inline in a goroutine that delivers input (see [Slot.Serve]). An iteration never waits for a disk, the network or
+// a state machine.
 type loop struct {
 	engine *Engine
 	wake   signal
 
-	mu     sync.Mutex
-	woken  []*Slot       // the slots that need a turn, each at most once
-	since  time.Duration // when the first slot in woken was added
-	held   bool          // some goroutine has acquired the loop, to run a turn
-	missed bool          // the loop's own goroutine failed to acquire the loop, and must be woken again
+	mu sync.Mutex
+	// woken lists the members that have been woken and wait to run, each at most once.
+	woken []*Slot
+	// since is when the longest-waiting member in l.woken was woken.
+	since time.Duration
+	// held is true while some goroutine has the exclusive right to run an iteration of this event loop.
+	held bool
+	// missed is true if the event loop's own goroutine woke up while another goroutine was running an iteration. It
+	// must be woken again after that iteration.
+	missed bool
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
-	due           atomic.Int64 // the shard's deadline; during a turn, the deadline that the turn began with
+	// due is when the event loop must next run, for measuring lag. It keeps its old value until the current iteration
+	// ends.
+	due atomic.Int64
 
-	// The remaining fields belong to the goroutine that has acquired the loop.
+	// Only the goroutine that is running an iteration of the event loop may use the remaining fields.
 	shard shard.Shard[shardMember]
 	spare []*Slot
 	timer *time.Timer
@@ -52,8 +60,8 @@ func (l *loop) enqueue(s *Slot) {
 	}
 }
 
-// run is the loop's own goroutine. If a transport ends it with runtime.Goexit, run starts a new goroutine, because
-// members need a turn in order to stop.
+// run is the event loop's own goroutine. If the transport calls runtime.Goexit in it, run starts a replacement, because
+// members can't shut down without their event loop.
 func (l *loop) run() {
 	guard("the loop", l.serve, func(error) { l.engine.running.Go(l.run) })
 }
@@ -66,8 +74,9 @@ func (l *loop) serve() {
 		case <-l.engine.stopping:
 			return
 		}
-		// Yield, so that runnable callers can submit their commands first. Results wake many callers at once, and
-		// commands in the same turn share one write, and one message to each peer.
+		// Yield, so that other goroutines can submit their commands before this iteration starts. Many callers often
+		// get their results at once, and submit again. Commands in the same iteration share one log write, and one
+		// message to each peer.
 		runtime.Gosched()
 		if l.acquire() {
 			l.turnAndRelease()
@@ -75,8 +84,8 @@ func (l *loop) serve() {
 	}
 }
 
-// acquire takes the right to run a turn, for the loop's own goroutine. If another goroutine has that right, acquire
-// returns false, and release later wakes the loop's own goroutine.
+// acquire gives the event loop's own goroutine the exclusive right to run an iteration. It returns false if another
+// goroutine is running one. That goroutine wakes the caller when it has finished.
 func (l *loop) acquire() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,8 +93,8 @@ func (l *loop) acquire() bool {
 	return !l.missed
 }
 
-// acquireIfIdle takes the right to run a turn, for a goroutine other than the loop's own. It fails if a turn is running
-// or about to run.
+// acquireIfIdle gives an outside goroutine the exclusive right to run one iteration of the event loop inline. It
+// returns false if an iteration is running or about to run.
 func (l *loop) acquireIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,14 +108,15 @@ func (l *loop) turnAndRelease() {
 	guard("the loop", l.turn, l.engine.o.Failed)
 }
 
-// release gives up the right to run a turn, and schedules the next turn in the loop's own goroutine.
+// release gives up the exclusive right to run the event loop, and schedules the next iteration in the loop's own
+// goroutine.
 func (l *loop) release() {
 	now, next := l.engine.now(), l.shard.Deadline()
 	if l.armed <= now {
 		l.armed = shard.Never
 	}
-	// Only move the timer to an earlier time. Firing too early costs one idle turn, which is cheaper than resetting the
-	// timer in every turn.
+	// Only move the timer to an earlier time. Firing too early costs one empty iteration of the event loop, which is
+	// cheaper than resetting the timer in every iteration.
 	if now < next && next < l.armed {
 		l.timer.Reset(next - now)
 		l.armed = next
@@ -120,7 +130,8 @@ func (l *loop) release() {
 	}
 }
 
-// turn runs the members that are ready, and then hands their messages to the transport and their writes to the writer.
+// turn is one iteration of the event loop. It runs the members that have input or an expired timeout, sends their
+// messages, and queues their log writes.
 func (l *loop) turn() {
 	l.mu.Lock()
 	woken, since := l.woken, l.since
@@ -137,7 +148,9 @@ func (l *loop) turn() {
 	if served == 0 {
 		return
 	}
-	l.shard.TakeMessages(l.engine.o.Send) // send first, because followers still have to sync their own logs
+	// Send messages before queuing the local log writes. Followers are the slower path, because they must first receive
+	// the entries and then sync them.
+	l.shard.TakeMessages(l.engine.o.Send)
 	l.queueWrites()
 	l.turns.Add(1)
 	l.served.Add(uint64(served))

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reader is the queue of requests for entries that are no longer in memory, and the goroutines that read those entries
-// from the log. A core has at most one fetch in flight for each peer, which bounds the queue.
+// reader reads log entries that are no longer in memory, using a request queue and a pool of goroutines. The queue is
+// bounded, because a member has at most one request outstanding for each peer.
 type reader struct {
 	engine *Engine
 	wake   signal
@@ -37,7 +37,7 @@ func (r *reader) add(f fetch) {
 	r.wake.send()
 }
 
-// next waits for a fetch. It returns false when the engine stops.
+// next waits for the next request to read log entries. It returns false when the engine stops.
 func (r *reader) next() (f fetch, ok bool) {
 	for !ok {
 		select {
@@ -58,12 +58,14 @@ func (r *reader) next() (f fetch, ok bool) {
 	return f, true
 }
 
-// run executes fetches until the engine stops. A panic fails only the member whose fetch caused it.
+// run serves requests to read log entries until the engine stops. A panic fails only the member whose request caused
+// it.
 func (r *reader) run() {
 	var f fetch
 	guard("the log reader", func() {
 		for ok := true; ok; {
-			f = fetch{} // so that an idle reader does not keep a stopped member in memory
+			// Clear the previous request, so that an idle reader does not keep a stopped member in memory.
+			f = fetch{}
 			if f, ok = r.next(); ok {
 				r.read(f)
 			}
@@ -74,8 +76,8 @@ func (r *reader) run() {
 	})
 }
 
-// read executes a fetch. Entries that were truncated or compacted in the meantime are left out of the result. The core
-// decides how to handle missing entries and errors.
+// read reads the requested log entries, and passes them or the error to the member. Entries that were truncated or
+// compacted in the meantime are left out. The Raft core decides how to handle missing entries and errors.
 func (r *reader) read(f fetch) {
 	entries, err := r.engine.o.Store.Read(f.slot.group, f.Lo, f.Hi, f.MaxBytes, nil)
 	if errors.Is(err, raft.ErrCompacted) {

@@ -12,12 +12,13 @@ import (
 // lowRoom is the free space, in bytes, below which the writer polls the store more often, and reports every change.
 const lowRoom = 64 << 20
 
-// room tracks the free space of the log. A core accounts for its own writes in flight, but not for those of other
-// groups. Without this shared count, each group would assume that all free space is its own.
+// room tracks the free space of the log store, minus the writes in flight of all groups. Each group knows only its own
+// writes, and would otherwise assume that it can use all the free space.
 type room struct {
 	shared   bool
 	measured atomic.Int64 // the free bytes that the store last reported
-	reserved atomic.Int64 // the bytes of writes in flight; counted only if the store is shared
+	// reserved is the size of the log writes in flight. It is tracked only if several groups share the store.
+	reserved atomic.Int64
 }
 
 func (r *room) reserve(entries []raft.Entry) {
@@ -31,18 +32,20 @@ func (r *room) reserve(entries []raft.Entry) {
 	r.reserved.Add(int64(bytes))
 }
 
-// settle undoes reserve, once the measured free space reflects the written entries.
+// settle stops counting the given bytes as in flight. Call it after they are written and the free space has been
+// measured again.
 func (r *room) settle(bytes int64) {
 	if r.shared {
 		r.reserved.Add(-bytes)
 	}
 }
 
-// Room returns how many bytes of entries the store can still accept, or math.MaxInt64 if the store reports no limit.
-// The caller's own unfinished writes may already have used some of that space.
+// Room returns how many bytes of entries the log store can still accept, or math.MaxInt64 if the store reports no
+// limit. The result may or may not account for the caller's own writes in flight.
 func (e *Engine) Room() int64 {
 	r := &e.writer.room
-	// Load reserved first, so that a write that finishes in between can't make the result too high.
+	// The order of these loads matters. A write that finishes between them is subtracted twice, which is safe. In the
+	// opposite order it would not be subtracted at all.
 	reserved, measured := r.reserved.Load(), r.measured.Load()
 	if measured == math.MaxInt64 {
 		return measured
@@ -50,7 +53,7 @@ func (e *Engine) Room() int64 {
 	return max(measured-reserved, 0)
 }
 
-// measure asks the store for its free space.
+// measure refreshes the cached free space of the log store. If space is low, it schedules the next measurement.
 func (w *writer) measure() {
 	store, ok := w.engine.o.Store.(logmanager.BoundedStore)
 	if !ok {
@@ -70,7 +73,8 @@ func (w *writer) setRoom(bytes int64) {
 	}
 }
 
-// compactAhead executes the queued compactions early, to free space for a write that failed on a full disk.
+// compactAhead frees space for a write that failed on a full disk, by running the log compactions that are queued
+// behind that write.
 func (w *writer) compactAhead() {
 	if store, ok := w.engine.o.Store.(logmanager.BoundedStore); ok {
 		w.mu.Lock()
@@ -79,7 +83,7 @@ func (w *writer) compactAhead() {
 	}
 }
 
-// reclaim lets a shared store take one step to free space. These steps alternate with batches of writes.
+// reclaim runs one increment of the shared log's garbage collection. The writer calls it between batches of writes.
 func (w *writer) reclaim() error {
 	if w.shared == nil || w.engine.stopped() {
 		return nil

@@ -11,47 +11,51 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is a member of a Raft group, as the engine sees it. Its Turn method must not block. Its Left method may block,
-// because Left is called in a goroutine of its own, after the member's last write was queued.
+// Member is a member of a Raft group that the engine runs. Its Turn method runs in the event loop, and must not block.
+// Its Left method, which shuts it down, may block: it is called in a new goroutine, after the member's last log write
+// was queued.
 type Member interface {
 	shard.Member
-	// Fetched delivers the result of [Slot.Fetch]. It may be called from any goroutine.
+	// Fetched delivers the log entries that the member requested with [Slot.Fetch]. It may be called from any
+	// goroutine.
 	Fetched(f core.Fetch, entries []raft.Entry, err error)
-	// AwaitsWritten reports whether the member must be woken when a write becomes durable. If not, the member learns of
-	// the write from [Slot.Written] in its next turn. It may be called from any goroutine.
+	// AwaitsWritten reports whether the member must be woken when a log write becomes durable. If not, the member finds
+	// out from [Slot.Written] when it next runs. AwaitsWritten may be called from any goroutine.
 	AwaitsWritten() bool
 	// Fail makes the member stop with an error. It may be called from any goroutine.
 	Fail(err error)
 }
 
 // Slot is a member's handle to the engine. Any goroutine may call Wake and Serve. The other methods may be called only
-// during the member's turn.
+// while the event loop is running the member.
 type Slot struct {
-	member  Member
-	group   raft.GroupID
-	loop    *loop
-	seat    *shard.Seat[shardMember]
-	woken   atomic.Bool   // the member was woken, and its turn has not begun yet
-	written atomic.Uint64 // the value that Written returns next
+	member Member
+	group  raft.GroupID
+	loop   *loop
+	seat   *shard.Seat[shardMember]
+	// woken is true if the member is scheduled to run, but has not started yet.
+	woken atomic.Bool
+	// written is the sequence number of the member's latest durable log write. Slot.Written resets it to 0.
+	written atomic.Uint64
 }
 
-// Add registers the member of a group with the engine. The member gets no turn before it is woken.
+// Add registers the member of a group with the engine. The member does not run until [Slot.Wake] is called.
 func (e *Engine) Add(group raft.GroupID, m Member) *Slot {
 	s := &Slot{member: m, group: group, loop: e.loops[e.added.Add(1)%uint32(len(e.loops))]}
 	s.seat = s.loop.shard.Add(shardMember{s})
 	return s
 }
 
-// Wake schedules a turn of the member that begins after this call.
+// Wake schedules the member to run in its event loop. If the member is running now, it will run once more.
 func (s *Slot) Wake() {
 	if !s.woken.Load() && !s.woken.Swap(true) {
 		s.loop.enqueue(s)
 	}
 }
 
-// Serve calls input, which must wake the member. If the shard was idle, the turn then runs in the calling goroutine,
-// because waking another goroutine and its thread takes longer than a small turn. The caller must hold no lock that a
-// turn needs.
+// Serve calls the given function, which must wake the member. If the event loop was idle, Serve then runs one iteration
+// in the calling goroutine, which is faster than waking the loop's goroutine and its thread. The caller must not hold
+// any lock that the event loop needs.
 func (s *Slot) Serve(input func()) {
 	if s.loop.acquireIfIdle() {
 		defer s.loop.turnAndRelease()
@@ -59,7 +63,8 @@ func (s *Slot) Serve(input func()) {
 	input()
 }
 
-// Write queues a write to the log. When the write is durable, the member is woken if its AwaitsWritten returns true.
+// Write queues a write to the log. When the write is durable, the engine wakes the member if the member wants that (see
+// [Member].AwaitsWritten).
 func (s *Slot) Write(w logmanager.Write) {
 	s.loop.engine.writer.room.reserve(w.Entries)
 	s.seat.Write(w)
@@ -69,13 +74,14 @@ func (s *Slot) Write(w logmanager.Write) {
 // call.
 func (s *Slot) Written() uint64 { return s.written.Swap(0) }
 
-// Send sends messages at the end of the shard's turn.
+// Send queues messages, which are sent at the end of the current event loop iteration.
 func (s *Slot) Send(msgs []raft.Message, peers shard.Addresses) { s.seat.Send(msgs, peers) }
 
 // Fetch starts reading entries from the log. The result is passed to the member's Fetched method.
 func (s *Slot) Fetch(f core.Fetch) { s.loop.engine.reader.add(fetch{s, f}) }
 
-// Footprint resets the list of memory to prefetch before the member's next turn, and returns it for the member to fill.
+// Footprint returns a list for the member to fill with the memory that it uses most. That memory is prefetched into the
+// CPU cache before the member next runs. Each call resets the list.
 func (s *Slot) Footprint() *prefetch.List {
 	l := &s.seat.Footprint
 	l.Reset()

@@ -17,7 +17,8 @@ import (
 // it frees space in the background.
 type SharedStore interface {
 	shard.Admitter
-	// Reclaim takes one step to free space. See [logmanager.Shared.Reclaim].
+	// Reclaim runs one increment of the log's garbage collection. It returns the groups that should compact their logs,
+	// and whether work remains. See [logmanager.Shared.Reclaim].
 	Reclaim() (shed []raft.GroupID, more bool, err error)
 	// Purge starts erasing the entries of removed groups. See [logmanager.Shared.Purge].
 	Purge() bool
@@ -26,16 +27,21 @@ type SharedStore interface {
 // writer is the queue of writes to the log, and the goroutine that makes them durable.
 type writer struct {
 	engine *Engine
-	shared SharedStore // nil unless the store is a SharedStore
+	// shared is the log store if it serves many groups, and otherwise nil.
+	shared SharedStore
 	wake   signal
 	ended  chan struct{}
 	room   room
 
-	mu       sync.Mutex
-	queued   shard.Batch[shardMember]
-	jobs     []func()      // queued by AfterWrites, whose callers wait for them
-	queuedAt time.Duration // when the first write in queued was added
-	batchAt  atomic.Int64  // when the first write in batch was queued, or Never if batch is empty
+	mu     sync.Mutex
+	queued shard.Batch[shardMember]
+	// jobs are the functions to run once the queued writes are durable. See Engine.AfterWrites.
+	jobs []func()
+	// queuedAt is when the oldest write that is still in the queue was added.
+	queuedAt time.Duration
+	// batchAt is when the oldest write of the batch in progress was queued. It is shard.Never while nothing is being
+	// written.
+	batchAt atomic.Int64
 
 	syncs, writes atomic.Uint64
 
@@ -43,7 +49,8 @@ type writer struct {
 	batch shard.Batch[shardMember]
 	probe *time.Timer
 
-	purgeAt time.Duration // when the store is next asked to purge
+	// purgeAt is when to next ask the store to erase the entries of removed groups.
+	purgeAt time.Duration
 }
 
 const (
@@ -53,8 +60,9 @@ const (
 	// checkPause is how often the writer checks that the log still exists. It bounds how long a member keeps
 	// acknowledging entries after its log files were deleted.
 	checkPause = time.Second
-	// Every purgeCheck, the writer asks the store to erase the data of removed groups. That may copy the whole log, so
-	// two purges are at least purgePause apart. The manual documents these times.
+	// purgeCheck is how often the writer asks the store to erase the entries of removed groups. Erasing may copy the
+	// whole log, so after it starts, the writer waits for the longer purgePause. docs/SHARDING.md documents the
+	// resulting delay.
 	purgeCheck = time.Minute
 	purgePause = 14 * time.Minute
 )
@@ -118,7 +126,8 @@ func (e *Engine) AfterWrites(f func() error) error {
 // After an error all members fail. Nothing is retried, because a failed sync leaves the disk in an unknown state. The
 // exception is [logmanager.ErrAgain], which means that the store has stopped writing at a known position.
 func (w *writer) run() {
-	w.probe = time.NewTimer(probePause) // the store has measured its free space by the time this fires
+	// Delay the first poll of the free disk space, so that the store has had time to measure it.
+	w.probe = time.NewTimer(probePause)
 	defer w.probe.Stop()
 	check := time.NewTicker(checkPause)
 	defer check.Stop()
@@ -132,7 +141,8 @@ func (w *writer) run() {
 		case <-w.probe.C:
 			w.measure()
 		case <-check.C:
-			w.measure() // other programs use the disk, too
+			// Measure the free space even without writes, because other programs may fill or free the disk.
+			w.measure()
 			w.purge()
 			err = w.check()
 		}
@@ -188,8 +198,8 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		if !s.member.AwaitsWritten() {
 			continue
 		}
-		// Run the member's turn in this goroutine only if the turn delays no other group, and no other write of the
-		// batch.
+		// Run the member inline in the writer's goroutine only if that delays nobody else: the store serves a single
+		// group, and this is the last write of the batch.
 		if w.shared == nil && i == len(b.Members)-1 {
 			s.Serve(s.Wake)
 		} else {
@@ -215,7 +225,8 @@ func (w *writer) write(writes []logmanager.Write) error {
 		}
 		select {
 		case <-w.engine.stopping:
-			return raft.ErrStopped // no caller sees this error, because the members have already stopped
+			// Give up on the write at shutdown. No caller sees this error, because the members have already stopped.
+			return raft.ErrStopped
 		case <-time.After(probePause):
 		}
 		w.compactAhead()
@@ -229,7 +240,7 @@ func (w *writer) write(writes []logmanager.Write) error {
 	return err
 }
 
-// purge starts erasing the data of removed groups, if that is due.
+// purge asks the shared log to start erasing the entries of removed groups, unless it has asked recently.
 func (w *writer) purge() {
 	now := w.engine.now()
 	if w.shared == nil || now < w.purgeAt {
@@ -240,7 +251,7 @@ func (w *writer) purge() {
 	}
 }
 
-// check returns an error if a restart would not find the log.
+// check returns an error if the log would be missing after a restart, for instance because its files were deleted.
 func (w *writer) check() error {
 	if store, ok := w.engine.o.Store.(logmanager.CheckedStore); ok {
 		return store.Check()
