@@ -38,7 +38,8 @@ func (r *Replica) Go(f func()) {
 // Life returns a context that is canceled when the member stops or fails.
 func (r *Replica) Life() context.Context { return r.life }
 
-// EntryTime estimates the timestamp that an entry would get if this member appended it now.
+// EntryTime estimates the wall-clock timestamp that a log entry would get if it were appended now. The result is never
+// earlier than the timestamp of an applied entry.
 func (r *Replica) EntryTime() time.Time {
 	seen := r.currentView().Seen
 	now := time.Now().Add(seen.TimeAhead - seen.Skew).UTC()

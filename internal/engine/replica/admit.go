@@ -46,13 +46,15 @@ func (r *Replica) notAdmitted(cause error) error {
 	return busy.err
 }
 
-// busyError is the cached error for ErrBusy. It is valid while leader is the known leader.
+// busyError caches the wrapped ErrBusy that callers get. The error names the leader, so it must be rebuilt when the
+// leader changes.
 type busyError struct {
 	leader *raft.Peer
 	err    error
 }
 
-// release undoes admit for a command of the given size. A size of 0 means that the command was not admitted.
+// release stops counting a command of the given size against the limits on pending commands. Pass 0 for a command that
+// was never counted.
 func (r *Replica) release(size int64) {
 	if size > 0 {
 		r.host.pending.Release(size)

@@ -7,11 +7,12 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// call represents a caller that waits for one result. Two goroutines race to change the field state: the one that
-// completes the call, and the caller when its context ends. The winner owns the object. So no result is lost, and only
-// a caller that has received its result may reuse the object.
+// call lets a caller wait for one result. Completion races with the cancellation of the caller's context, and a
+// compare-and-swap decides which comes first. If completion wins, the caller always receives the result, and may then
+// reuse the struct. If cancellation wins, the caller must not touch the struct again.
 type call struct {
-	ready chan struct{} // capacity 1
+	// ready signals that the result is available. It is buffered, so the sender never blocks.
+	ready chan struct{}
 	state atomic.Uint32
 }
 
@@ -42,7 +43,8 @@ func (c *call) wait(ctx context.Context) error {
 	return nil
 }
 
-// complete wakes the caller, which then owns the object. Store the result before calling complete.
+// complete wakes the waiting caller. Store the result first, and don't use c afterwards, because the caller may reuse
+// it.
 func (c *call) complete() {
 	if c.state.CompareAndSwap(callWaiting, callCompleted) {
 		c.ready <- struct{}{}
@@ -52,10 +54,10 @@ func (c *call) complete() {
 // Abandoned reports whether the caller has stopped waiting.
 func (c *call) Abandoned() bool { return c.state.Load() == callAbandoned }
 
-// reset prepares the object for another call.
+// reset prepares c for reuse.
 func (c *call) reset() { c.state.Store(callWaiting) }
 
-// readCall is the caller of a read.
+// readCall is a pending read request, on which its caller blocks until the state machine may be read.
 type readCall struct {
 	call
 	member.Read

@@ -9,22 +9,25 @@ import (
 // callbacks calls the Submit callbacks of rejected commands, in a goroutine that runs only while the queue is not
 // empty. An overloaded member rejects far more commands than it applies, so a rejection must be cheap.
 type callbacks struct {
-	mu      sync.Mutex
-	queue   []refusal
-	spare   sync.Pool // holds empty queues, as *[]refusal
+	mu    sync.Mutex
+	queue []refusal
+	// spare pools empty queue slices for reuse. Its elements have the type *[]refusal.
+	spare   sync.Pool
 	running bool
-	idle    chan struct{} // created by drained, and closed when the goroutine ends
+	// idle is closed when all queued callbacks have returned. It is nil unless somebody waits for that.
+	idle chan struct{}
 }
 
 // refusal is the callback of a rejected command, with the error to pass to it.
 type refusal struct {
 	done Callback
 	err  error
-	size int64 // the bytes to release, as in waiter.size
+	// size is the command's share of Replica.pendingBytes, which is released just before the callback runs.
+	size int64
 }
 
-// maxUnadmitted bounds the queue for commands that were not admitted. Admitted commands need no such limit, because
-// they count as pending until their callback is called.
+// maxUnadmitted limits the queue of callbacks for commands that Submit rejected immediately. Commands that fail later
+// need no such limit, because they count against the limit on pending commands until their callback runs.
 const maxUnadmitted = 1 << 16
 
 func (c *callbacks) add(r *Replica, f refusal) {
@@ -99,7 +102,7 @@ func (c *callbacks) drained() <-chan struct{} {
 	return idle
 }
 
-// callBack releases size bytes of the pending commands, and calls the command's Submit callback. If the callback
+// callBack stops counting a command as pending, and calls the callback that was passed to Submit. If the callback
 // panics, the member fails.
 func (r *Replica) callBack(done Callback, result Result, err error, size int64) {
 	defer r.catch("function given to Submit")

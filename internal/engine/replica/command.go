@@ -14,8 +14,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Apply proposes a command, and retries until its outcome is final or ctx ends. tries decides which failures are
-// retried.
+// Apply proposes a command, and retries until its outcome is final or ctx ends. The [member.Attempts] argument decides
+// which failures are retried.
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
@@ -47,8 +47,8 @@ func (r *Replica) Apply(
 			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 		}
 		if o.Session != nil && o.Session.Op == message.SessionBegin {
-			// Begin the session under a new ID. The failed attempt may still arrive after the session has expired, and
-			// would revive a session with the same ID.
+			// Retry opening the client session with a new ID. With the same ID, the first request could arrive very
+			// late, and reopen the session after it has expired.
 			o.Session.ID = NewSessionID()
 		}
 	}
@@ -79,7 +79,8 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions) (Re
 	return result, err
 }
 
-// Submit implements node.Node.Submit. A non-nil err, from validating the options, rejects the command.
+// Submit implements node.Node.Submit. The caller passes any error from validating the options as err, and Submit then
+// fails the command with that error.
 func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error) {
 	if err == nil {
 		err = r.CheckMember()
@@ -90,7 +91,8 @@ func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error)
 	r.submit(cmd, done, o, err)
 }
 
-// submit queues an admitted command. If err is not nil, the command was not admitted, and submit rejects it.
+// submit queues a command that has passed admission control. If err is not nil, it instead reports that error to the
+// command's callback.
 func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error) {
 	if err != nil {
 		r.callbacks.add(r, refusal{done: done, err: r.notAdmitted(err)})
@@ -103,18 +105,20 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	}
 }
 
-// awaitRetryOf waits until a failed command is worth retrying. leader and applied are the values from before the failed
-// attempt.
+// awaitRetryOf waits until a failed command is worth retrying. The caller passes the leader and the applied index that
+// it saw before the failed attempt.
 func (r *Replica) awaitRetryOf(
 	ctx context.Context, retry member.Retry, leader raft.Peer, applied raft.Index,
 ) error {
 	switch retry {
 	case member.RetryTransfer:
-		// This member is not told when a transfer fails, so it must retry periodically.
+		// Wait for the leadership transfer to produce a new leader. Use a timeout, because this member is not notified
+		// if the transfer fails.
 		return r.awaitOtherLeader(ctx, leader, r.heartbeatInterval())
 	case member.RetryProgress:
-		// Wait for a random amount of progress, so that callers that were rejected together retry at different times.
-		// The wait has a timeout, because the leader may have capacity again without any progress on this member.
+		// Wait until a random number of further entries is applied, so that callers that were rejected together retry
+		// at different times. Use a timeout, because the leader may have capacity again even if this member applies
+		// nothing.
 		pause, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))

@@ -48,8 +48,9 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 // Deleted reports whether this member's Host knows that its group is deleted.
 func (r *Replica) Deleted() bool { return r.host.Board().Deleted(r.opts.Group, r.GroupLife()) }
 
-// checkDeletion returns an error if this member can't delete its group. Its linearizable read proves that the group's
-// life ID is committed, and that this member's configuration is current.
+// checkDeletion returns an error if this member can't delete its group. It first does a linearizable read. That proves
+// that this member's configuration is current, and that the group's life ID (the random ID by which a deletion
+// identifies the group) is committed.
 func (r *Replica) checkDeletion(ctx context.Context) error {
 	if r.Deleted() {
 		return nil
@@ -68,8 +69,8 @@ func (r *Replica) checkDeletion(ctx context.Context) error {
 	return nil
 }
 
-// announce sends the deletion record to the other members. It returns the members that did not store it, and their
-// errors.
+// announce tells the other members that the group is deleted. It returns the members that did not record the deletion,
+// and their errors.
 func (r *Replica) announce(
 	ctx context.Context, c *raft.Configuration, records notice.Board,
 ) (missed []raft.PeerID, why error) {
@@ -108,7 +109,8 @@ func anyMajority(c *raft.Configuration, ids []raft.PeerID) bool {
 	})
 }
 
-// discard stops and erases the local replica of a group, if a stored deletion record matches the group's life ID.
+// discard stops and erases the local replica of a group that this Host has recorded as deleted. It leaves alone a
+// different group with the same name.
 func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 	for {
 		if life := h.Life(id); !h.stores(id) || life != 0 && !h.Board().Deleted(id, life) {
@@ -142,8 +144,8 @@ func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 
 const claimPause = 10 * time.Millisecond
 
-// free tells the application that a group was deleted. If the application has not set its callback yet, the cleanup
-// goroutine does that later. The caller must have claimed the group.
+// free calls the application's callback for a deleted group. If no callback is set yet, it queues the call for the
+// cleanup goroutine. The caller must have locked the group with [Host.claim].
 func (h *Host) free(id raft.GroupID) {
 	h.mu.Lock()
 	free := h.notices.free
@@ -160,8 +162,9 @@ func (h *Host) free(id raft.GroupID) {
 	}
 }
 
-// dropDeleted filters out the messages from a deleted group of the same name. The core compares life IDs too, but a new
-// member has none yet, and would follow a replica that has missed the deletion.
+// dropDeleted filters out messages from a deleted group that had the same name as this one. The Raft core normally
+// rejects them by comparing the groups' random IDs (life IDs). But a new member does not know its group's ID yet, and
+// would follow a leftover leader of the deleted group.
 func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 	b := r.host.notices.stored.Load()
 	if b == nil || !b.Names(r.opts.Group) {
@@ -172,8 +175,8 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 		if m.Envelope.Life != 0 {
 			return deleted(m.Envelope.Life)
 		}
-		// The envelope has no life ID, so look at the entries. Entries that a new member could accept begin with a
-		// configuration, which contains the life ID.
+		// The message header lacks the random ID of the sender's group, so look for that ID in configuration entries.
+		// Any entries that a new, empty member could accept begin with a configuration.
 		entries, ok := m.Body.(*message.AppendEntries)
 		return ok && slices.ContainsFunc(entries.Entries, func(e raft.Entry) bool {
 			if e.Kind != raft.EntryConfiguration {
@@ -189,5 +192,5 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 	return slices.DeleteFunc(slices.Clone(msgs), stale)
 }
 
-// Deleted reports whether the Host has a deletion record for the group that it stores under the name g.
+// Deleted reports whether the Host knows that its replica of g belongs to a group that has been deleted.
 func (h *Host) Deleted(g raft.GroupID) bool { return h.Board().Deleted(g, h.Life(g)) }

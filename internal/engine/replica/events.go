@@ -46,7 +46,9 @@ const maxUnreadEvents = 64
 func (r *Replica) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		reader := &eventReader{wake: make(chan struct{}, 1)}
-		r.currentView() // refresh the view before taking events.mu, which a turn also takes
+		// Bring the cached status up to date before locking events.mu. Doing so under that lock could deadlock with the
+		// event loop.
+		r.currentView()
 		r.events.add(reader, func() Status { return r.statusAt(r.View()) })
 		defer r.events.remove(reader)
 		for ctx.Err() == nil {
@@ -74,9 +76,11 @@ type events struct {
 
 // eventReader is the state of one range loop over [Replica.Events]. events.mu protects queue and dropped.
 type eventReader struct {
-	wake    chan struct{} // capacity 1
-	queue   []*Event      // the events themselves are shared by all readers
-	dropped int           // the number of events that were dropped just before queue[0]
+	// wake signals that an event was queued. Its capacity is 1.
+	wake chan struct{}
+	// queue holds the unread events, oldest first. All subscribers share the same Event values.
+	queue   []*Event
+	dropped int // the number of events that were dropped just before queue[0]
 }
 
 func (r *eventReader) push(e *Event) {
@@ -123,10 +127,12 @@ func (v *events) next(r *eventReader) (Event, bool) {
 	return e, true
 }
 
-// setStatus publishes the view s, and emits an event for each change. Only the loop calls it.
+// setStatus publishes s as the member's status, and emits an event for each change from the previous status. Only the
+// event loop calls it.
 func (r *Replica) setStatus(s *View) {
 	v := &r.events
-	// The lock ensures that a new reader sees each change once: in its initial event, or in a later event.
+	// Store the status and emit its events under one lock. A new subscriber then sees each change exactly once: either
+	// in its initial status, or as a later event.
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	before := r.view.Load()
@@ -134,7 +140,8 @@ func (r *Replica) setStatus(s *View) {
 	r.host.markDirty()
 	r.leader.set(s.Leader)
 	newMembers := s.Configuration.Index <= s.Committed && !s.Configuration.Joint() &&
-		!s.Configuration.SameMembers(&v.members) // each new leader appends the same configuration again
+		// Compare the members, because each new leader appends a copy of the current configuration.
+		!s.Configuration.SameMembers(&v.members)
 	if newMembers {
 		v.members = s.Configuration
 	}
@@ -145,7 +152,8 @@ func (r *Replica) setStatus(s *View) {
 		return
 	}
 	if s.Removed && !before.Removed {
-		r.leader.wake() // callers that wait for a leader must give up, because this member was removed
+		// Wake the callers that wait for a leader, so that they notice that this member was removed.
+		r.leader.wake()
 	}
 	for _, e := range changes(before, s, newMembers, r.ElectionTimeout()) {
 		if e.Kind != EventSnapshot {
@@ -182,8 +190,8 @@ func (r *Replica) endEvents() {
 	}
 }
 
-// changes returns the events that describe the difference between two views, without their Status field. A peer counts
-// as lost when it has been silent for longer than patience.
+// changes returns an event for each difference between a member's old and new status. It leaves Event.Status unset. The
+// last argument is how long a peer may be silent before it is reported as lost.
 func changes(
 	before, after *View, newMembers bool, patience time.Duration,
 ) (out []Event) {
@@ -200,7 +208,8 @@ func changes(
 	for i := range after.Peers {
 		p := &after.Peers[i]
 		if _, member := after.Configuration.Peer(p.ID); !member {
-			continue // the peer is being added or was removed
+			// Report no lost contact for a peer outside the configuration: it is still being added, or was removed.
+			continue
 		}
 		lost := p.LastHeard > patience
 		if lost != before.lost(p.ID, patience) {

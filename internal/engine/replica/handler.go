@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// handler returns the transport handler for this member. A member of a shared Host gets its stream events from package
-// liveness instead of from the transport.
+// handler returns the transport handler for this member. If the Host runs many groups, package liveness watches the
+// connections for all of them, so the handler lacks the optional callbacks such as StreamBroken.
 func (r *Replica) handler() transport.Handler {
 	if r.links == nil {
 		return handler{r}
@@ -17,8 +17,8 @@ func (r *Replica) handler() transport.Handler {
 	return hostedHandler{r}
 }
 
-// hostedHandler is a [handler] without the optional methods for stream events. It is a single pointer, so that a
-// message reaches the replica without an extra cache miss.
+// hostedHandler is a [handler] without the optional connection callbacks, such as StreamBroken. It contains only a
+// pointer, so an interface stores it directly, which saves a cache miss for each message.
 type hostedHandler handler
 
 // Receive implements transport.Handler.
@@ -40,7 +40,8 @@ func (h handler) Receive(msgs []raft.Message) {
 	}
 }
 
-// ReceiveAndAct is like Receive, but may run the member's turn in the calling goroutine. See mesh.Actor.
+// ReceiveAndAct queues the messages and, if the member's event loop is idle, processes them in the calling goroutine.
+// See mesh.Actor.
 func (h handler) ReceiveAndAct(msgs []raft.Message) {
 	h.replica.inbox.serve(func() { h.Receive(msgs) })
 }
@@ -54,7 +55,8 @@ func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(
 	if err := h.replica.opts.Owner.Authorize(r.From, ActionReadSnapshot); err != nil {
 		return nil, nil, err
 	}
-	// Check on every request, because the state may be found to have diverged after the peer began its install.
+	// Don't serve the snapshot of a state that has diverged from the other members. Check for every chunk, because
+	// divergence may be detected in the middle of a transfer.
 	if err := h.replica.Sound(); err != nil {
 		return nil, nil, err
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// HasData reports whether the member stores anything beyond the entries of bootstrap and elections: a command or a
-// complete backup, whether committed or not, or a snapshot. It needs no leader.
+// HasData reports whether the member stores application data: a snapshot, or a command or complete backup in its log,
+// whether committed or not. Entries from bootstrap and elections don't count. HasData works without a leader.
 func (r *Replica) HasData() (bool, error) {
 	s := r.Status()
 	begun := raft.Index(1)
@@ -18,7 +18,8 @@ func (r *Replica) HasData() (bool, error) {
 	}
 	for next := begun; next <= s.Durable; {
 		entries, err := r.readStored(next, s.Durable)
-		if err != nil || len(entries) == 0 { // an initial voter may not have written its first entry yet
+		// An empty read is not an error: a member that is bootstrapping may not have written its first entry yet.
+		if err != nil || len(entries) == 0 {
 			return false, err
 		}
 		for i := range entries {

@@ -21,7 +21,7 @@ func (r *Replica) Health() health.Verdict {
 	return health.Judge(f)
 }
 
-// facts returns the inputs to the health check that come from the view v.
+// facts collects the inputs of the health check from the member's status v and from the transport.
 func (r *Replica) facts(v *View) *health.Facts {
 	f := &health.Facts{
 		ID: r.opts.ID, ElectionTimeout: v.electionTimeout, Status: v.Status, Seen: v.Seen,
@@ -47,13 +47,13 @@ func ListenerError(t transport.Transport) error {
 	return nil
 }
 
-// The loop checks for wrong clocks every clockCheckInterval. After logging a warning, it waits for clockLogPause.
+// A member checks for clock skew every clockCheckInterval, but warns at most once per clockLogPause.
 const (
 	clockCheckInterval = time.Second
 	clockLogPause      = time.Hour
 )
 
-// checkClocks logs a warning if a member's clock is wrong, or if the timestamps of entries are in the future.
+// checkClocks logs a warning if the members' wall clocks disagree, or if log entries have timestamps in the future.
 func (l *loop) checkClocks(now time.Duration) {
 	if now < l.clockCheckAt {
 		return

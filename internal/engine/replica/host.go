@@ -34,28 +34,36 @@ type Host struct {
 	snapshots *snapshotter.Shared
 	memory    sharedMemory
 
-	// The private Host of a standalone replica leaves this group of fields unset.
-	files            vfs.FS
-	store            *logmanager.Shared
-	appliers         *apply.Workers
-	lines            *logs.Queue
-	liveness         *livenessLoop
-	pending, inboxes *engine.Budget // the budgets for pending commands, and for received messages
+	// The fields in this block are used only by a Host of many groups. They are unset for a standalone replica.
+	files    vfs.FS
+	store    *logmanager.Shared
+	appliers *apply.Workers
+	lines    *logs.Queue
+	liveness *livenessLoop
+	// These budgets limit the memory of all members together: for unfinished commands, and for received messages.
+	pending, inboxes *engine.Budget
 
 	comparisons comparisons
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
-	dirty       atomic.Bool // the cleanup goroutine must scan all replicas, see markDirty
-	shedding    shedding
-	closeLog    func() error  // nil if the user owns the log store
-	publishAt   atomic.Int64  // the next free time for a status update, see reservePublication
-	changes     atomic.Uint64 // counts changes of replicas, see notice.Keeper.Changes
+	// dirty makes the cleanup goroutine check all replicas for deleted groups in its next round.
+	dirty    atomic.Bool
+	shedding shedding
+	// closeLog closes the log store. It is nil if the application owns the store.
+	closeLog func() error
+	// publishAt is the earliest time at which the Host's rate limit lets another member publish its status.
+	publishAt atomic.Int64
+	// changes increases whenever a replica starts, stops, is removed or has a notable event, so that callers can poll
+	// for changes cheaply. See notice.Keeper.Changes.
+	changes atomic.Uint64
 
-	mu      sync.RWMutex
-	groups  map[raft.GroupID]*hosted // all groups that are stored, or about to be stored
-	claims  sync.WaitGroup           // the calls of Start and Remove that are in progress
-	refusal error                    // the error for new calls of Start and Remove, or nil while the Host runs
+	mu     sync.RWMutex
+	groups map[raft.GroupID]*hosted // all groups that are stored, or about to be stored
+	// claims counts the operations in progress that shutdown must wait for, such as Start and Remove.
+	claims sync.WaitGroup
+	// refusal is the error that Start and Remove return once the Host is stopping. It is nil until then.
+	refusal error
 	fault   error
 	ended   metrics // the accumulated metrics of the members that have stopped
 
@@ -78,7 +86,8 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.mode = shared{h}
 	h.files, h.lines, h.log = files, lines, o.Logger.With("peer", string(o.ID))
 	h.pending = engine.NewBudget(o.MaxPendingBytes)
-	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes)) // the largest command must fit
+	// Allow at least MaxPendingBytes of received messages, so that a message with the largest command fits.
+	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes))
 	h.appliers = apply.NewWorkers()
 	h.memory.cache = engine.NewBudget(hostCacheBytes)
 	store, err := h.dataDir().OpenHostLog(sizes)
@@ -96,16 +105,19 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, errors.Join(err, store.Close())
 	}
 	h.store, h.closeLog = store, store.Close
-	synced := h.dataDir().SyncGroups() == nil // if a sync fails, the affected group reports the error when it starts
+	// Sync the snapshot directories of all groups. On failure, each group syncs its own directory when it starts, and
+	// reports any error then.
+	synced := h.dataDir().SyncGroups() == nil
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
 	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())
-	// Leave half of the processors to the transport and the state machines. The callback for changes of the log's free
-	// space does nothing, because waking thousands of replicas is too costly. Each replica reads the free space in its
-	// next turn.
+	// Run event loops on half of the processors, and leave the rest to the transport and the state machines.
+	//
+	// The empty callback ignores changes in free disk space, because waking thousands of replicas is too costly. Each
+	// replica reads the free space when it next runs.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders, func() {})
 	go h.liveness.run()
 	h.startJanitor()
@@ -117,8 +129,9 @@ func newHost(o HostOptions) *Host {
 	return &Host{
 		opts: o, groups: map[raft.GroupID]*hosted{},
 		snapshots: snapshotter.NewShared(o.SnapshotBytesPerSecond),
-		epoch:     time.Now().Add(-1), // keeps times positive, because the core uses 0 for "not yet"
-		done:      make(chan struct{}), closed: make(chan struct{}),
+		// Start the clock 1 ns in the past, so that it never reads 0. The Raft core uses time 0 for "not yet".
+		epoch: time.Now().Add(-1),
+		done:  make(chan struct{}), closed: make(chan struct{}),
 	}
 }
 
@@ -142,7 +155,7 @@ func (h *Host) run(store logmanager.Store, shards, readers int, roomChanged func
 	})
 }
 
-// Logger returns the logger for replicas, whose lines go through the Host's queue.
+// Logger returns the logger for replicas. In a Host of many groups, it writes asynchronously through a queue.
 func (h *Host) Logger() *slog.Logger { return h.opts.Logger }
 
 // Engine returns the engine that runs the members and writes the log.
@@ -166,7 +179,8 @@ func (h *Host) Stop(ctx context.Context) error {
 	var leaders sync.WaitGroup
 	for _, r := range h.members() {
 		if r.view.Load().Role != core.Leader {
-			r.End(nil) // stop it now, so that it can't be elected during the transfers
+			// Stop non-leaders now, so that they can't win an election while the Host's leaders transfer leadership.
+			r.End(nil)
 			continue
 		}
 		leaders.Go(func() {
@@ -247,14 +261,15 @@ func (h *Host) reportEnd() {
 	}
 }
 
-// publicationPause is the minimum time between two routine status updates, across all members of a Host. An update
-// costs more than a command, so a Host with many busy groups can't afford one update per group in every
-// publishInterval.
+// publicationPause is the minimum time between two routine status updates, across all members of a Host. Building a
+// status costs more than a command, so a rate limit for each group is not enough when many groups are busy.
 const publicationPause = time.Millisecond
 
-// reservePublication reserves a time for a member's next status update, at most half an election timeout from now.
+// reservePublication rate-limits status updates across the Host. It returns when the calling member may publish its
+// status, which is at most half an election timeout from now.
 func (h *Host) reservePublication(now time.Duration) time.Duration {
 	at := min(max(time.Duration(h.publishAt.Load()), now), now+h.opts.ElectionTimeout/2)
-	h.publishAt.Store(int64(at + publicationPause)) // not atomic: two shards may get the same time, which is harmless
+	// Two event loops may race between the load and this store. Both then publish at the same time, which is harmless.
+	h.publishAt.Store(int64(at + publicationPause))
 	return at
 }

@@ -7,27 +7,31 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// Members check their consistency by comparing digests of their states. Each member must capture its state exactly at
-// the entry that starts the comparison, so a digest can't wait in a queue without blocking commands. Instead, the load
-// is limited at the source: a member needs a permit from its Host to start a comparison.
+// Members check their consistency by comparing digests of their state machines. These constants limit the load from
+// such checks.
+//
+// Every member must capture its state at the same log index, so delaying a check that has begun would block commands.
+// The Host therefore limits how many checks its members may start.
 const (
-	// maxComparisons limits the state comparisons that the members of a Host may have started at the same time.
+	// maxComparisons limits how many consistency checks (comparisons of state digests) started by this Host's members
+	// may run at once.
 	maxComparisons = 4
-	// comparisonPatience is how long a member may keep its permit, so that a digest that hangs does not block other
-	// groups.
+	// comparisonPatience is how long a consistency check counts against the Host's limit on concurrent checks. The
+	// timeout keeps a hanging check from blocking those of other groups.
 	comparisonPatience = time.Minute
-	// maxHostDigests limits the states that a Host has captured for digests, because other Hosts start comparisons too.
-	// A member that would exceed the limit does not take part in that comparison.
+	// maxHostDigests limits how many state digests a Host computes at once, including those for consistency checks that
+	// other Hosts have started. A member that would exceed the limit skips the check.
 	maxHostDigests = 16
 )
 
-// comparisons limits the concurrent state comparisons of a Host.
+// comparisons limits how many consistency checks (comparisons of the members' state digests) run on a Host at once.
 type comparisons struct {
-	permits chan struct{} // a semaphore, with one element for each permit in use
+	// permits is a semaphore that a member must acquire before it starts a consistency check.
+	permits chan struct{}
 	pinned  atomic.Int32
 }
 
-// pin counts one more captured state. It returns false if that would exceed maxHostDigests.
+// pin reserves capacity for computing one state digest. It returns false if maxHostDigests are already in progress.
 func (c *comparisons) pin() bool {
 	if c.pinned.Add(1) <= maxHostDigests {
 		return true
@@ -38,14 +42,15 @@ func (c *comparisons) pin() bool {
 
 func (c *comparisons) unpin() { c.pinned.Add(-1) }
 
-// permitRequest tracks a member's permit to start a state comparison, from the request until the release.
+// permitRequest is a member's request to its Host for permission to start a consistency check. It lasts until the
+// member gives the permission back.
 type permitRequest struct {
 	withdrawn chan struct{}
 	ended     atomic.Bool
 }
 
-// paceComparisons requests a permit when this member wants to start a state comparison, and releases the permit when
-// the comparison is over.
+// paceComparisons enforces the Host's limit on concurrent consistency checks. It requests a permit when this member
+// wants to start a check, and releases the permit when the check is over.
 func (l *loop) paceComparisons() {
 	if l.replica.host.comparisons.permits == nil {
 		return
@@ -62,8 +67,8 @@ func (l *loop) paceComparisons() {
 	}
 }
 
-// takePermit waits for one of the Host's comparison permits, and grants it to the member until the request is withdrawn
-// or comparisonPatience has passed.
+// takePermit acquires the Host's semaphore for consistency checks, and tells the member that it may start a check. It
+// releases the semaphore when the member withdraws the request, or after the timeout comparisonPatience.
 func (r *Replica) takePermit(t *permitRequest) {
 	permits := r.host.comparisons.permits
 	select {

@@ -20,12 +20,17 @@ var (
 
 // hosted is the Host's record of one group. Host.mu guards it.
 type hosted struct {
-	replica          *Replica // the running or failed member, or nil
-	stored           bool     // the group is in the shared log, or its first write is queued
-	synced           bool     // its snapshot directory needs no sync, see datadir.Dir.Synced
-	claimed          bool     // a call of Start or Remove has exclusive access, see Host.claim
-	removedFromGroup bool     // the previous member had been removed from the group when it stopped
-	life             uint64   // the group's life ID when the previous member stopped, or 0 if unknown
+	replica *Replica // the running or failed member, or nil
+	stored  bool     // the group is in the shared log, or its first write is queued
+	// synced is true if the group's snapshot directory was fsynced when the Host opened, so that the member can skip
+	// that step. See datadir.Dir.Synced.
+	synced bool
+	// claimed is true while an operation such as Start or Remove has exclusive access to the group. See Host.claim.
+	claimed bool
+	// removedFromGroup is true if, when the local member last stopped, a membership change had removed it.
+	removedFromGroup bool
+	// life is the group's random unique ID (life ID), saved when the local member last stopped. It is 0 if unknown.
+	life uint64
 }
 
 // Start starts a replica that [Host.NewReplica] has created. node.Host.Start documents the errors.
@@ -86,8 +91,9 @@ func (h *Host) unclaim(id raft.GroupID) {
 	h.claims.Done()
 }
 
-// checkVacant returns an error if a claimed group can't get a new member. It waits briefly for the previous member to
-// finish shutting down, so that Start may be called immediately after Node.Done.
+// checkVacant returns an error if the Host can't start a member of the group, for instance because one is already
+// running. It waits briefly for a stopped member to finish shutting down, so that Start may be called immediately after
+// Node.Done. The caller must have locked the group with [Host.claim].
 func (h *Host) checkVacant(g hosted) error {
 	h.mu.RLock()
 	groups := len(h.groups)
@@ -114,8 +120,8 @@ func (h *Host) checkVacant(g hosted) error {
 
 const shutdownTimeout = 5 * time.Second
 
-// adopt registers r as the member of its group, unless the Host is stopping. It calls run under the lock, so that no
-// other goroutine can find the member before it is running.
+// adopt registers r as the member of its group, and starts it with the given function. Both happen under h.mu, so that
+// no other goroutine can find the member before it is running. adopt fails if the Host is stopping.
 func (h *Host) adopt(r *Replica, run func()) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,7 +134,8 @@ func (h *Host) adopt(r *Replica, run func()) error {
 	return nil
 }
 
-// release is the last step of a member's shutdown. A failed member stays registered, so that its failure is visible.
+// release unregisters a member from the Host, as the last step of the member's shutdown. A failed member stays
+// registered, so that the application can still see its error.
 func (h *Host) release(r *Replica) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -13,20 +13,22 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// The janitor is a Host's cleanup goroutine, which erases the replicas of deleted groups. A replica that has missed the
-// deletion of its group hears nothing from the other voters. The janitor then asks the Hosts of those voters whether
-// the group was deleted. A working group causes no requests, and one request covers many groups. Only answers from
-// voters of the group are trusted.
+// The janitor is a Host's cleanup goroutine, which erases the replicas of deleted groups.
+//
+// A replica may have been offline when its group was deleted. So if a replica hears nothing from other voters, the
+// janitor asks their Hosts whether the group was deleted. It trusts only answers from voters of that group. Healthy
+// groups cause no requests, and one request covers many groups.
 
 const (
-	// janitorRounds is the interval between two cleanup rounds, in election timeouts.
+	// janitorRounds is how many election timeouts the cleanup goroutine sleeps between two checks for deleted groups.
 	janitorRounds = 2
 	// maxAsked limits the deletion records in one request, so that it fits into transport.MaxRequestBytes.
 	maxAsked = 256
 )
 
-// A request to liveness.Group consists of one of these bytes and an encoded notice.Board of deletion records. The reply
-// contains the subset of those records that the receiver has stored.
+// Hosts send each other two kinds of requests about deleted groups: a query and a notification. A request is addressed
+// to liveness.Group. Its first byte is the kind, and the rest is a list of deletions (a notice.Board). The reply lists
+// those deletions that the receiver has recorded.
 const (
 	askNotices  = '?'
 	tellNotices = '!'
@@ -56,7 +58,8 @@ func (h *Host) startJanitor() {
 	})
 }
 
-// tryDiscard calls discard with a timeout, and only logs a failure. The caller must try again later.
+// tryDiscard tries to erase the local replica of a deleted group, with a timeout. A failure is only logged, so the
+// caller must try again later.
 func (h *Host) tryDiscard(ctx context.Context, id raft.GroupID) {
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
@@ -66,16 +69,17 @@ func (h *Host) tryDiscard(ctx context.Context, id raft.GroupID) {
 	}
 }
 
-// markDirty makes the cleanup goroutine scan all replicas in its next round. Call it after a change to a member's view
-// or life ID, to the set of members, or to the deletion records. Otherwise the scan is skipped, so idle groups cost
-// nothing.
+// markDirty makes the cleanup goroutine check all replicas for deleted groups in its next round. Without it the round
+// is skipped, so that idle groups cost nothing. Call it after a change to a replica's status or [Replica.GroupLife], to
+// the set of replicas, or to the recorded deletions.
 func (h *Host) markDirty() {
-	if !h.dirty.Load() { // all shards share the flag, so avoid needless writes
+	// Write the flag only if it changes, because all event loops share its cache line.
+	if !h.dirty.Load() {
 		h.dirty.Store(true)
 	}
 }
 
-// Dirty reports whether the cleanup goroutine will scan all members in its next round.
+// Dirty reports whether the cleanup goroutine will check all replicas for deleted groups in its next round.
 func (h *Host) Dirty() bool { return h.dirty.Load() }
 
 func (h *Host) runCleanupRound(ctx context.Context) {
@@ -87,8 +91,9 @@ func (h *Host) runCleanupRound(ctx context.Context) {
 	for _, r := range h.members() {
 		switch life := r.GroupLife(); {
 		case r.Deleted():
-			h.markDirty() // check again until the replica is gone
-			// If the group is claimed, an earlier tryDiscard may still be waiting for the state machine.
+			// Schedule another cleanup round, in case this one fails to erase the replica.
+			h.markDirty()
+			// Skip a group that is locked. An earlier attempt to erase it may still be waiting for the state machine.
 			if !h.claimed(r.opts.Group) {
 				h.tryDiscard(ctx, r.opts.Group)
 			}
@@ -101,7 +106,8 @@ func (h *Host) runCleanupRound(ctx context.Context) {
 	}
 	var calls sync.WaitGroup
 	for p, all := range questions {
-		h.markDirty() // ask again until the voters answer, or are no longer silent
+		// Schedule another cleanup round, to keep asking about the deletion for as long as these voters are silent.
+		h.markDirty()
 		calls.Go(func() {
 			for some := range slices.Chunk(all, maxAsked) {
 				answer, err := h.exchange(ctx, p, askNotices, notice.Board{Deletions: some})
@@ -131,7 +137,8 @@ func (h *Host) reportEarlyDeletions() {
 	h.mu.Unlock()
 	for _, id := range ids {
 		if h.stores(id) {
-			continue // the name is in use again
+			// Don't report the deletion, because a new group with the same name has been created since.
+			continue
 		}
 		if g, err := h.claim(id); err == nil {
 			if !g.stored {
@@ -163,8 +170,8 @@ func (r *Replica) silentVoters() (missed []raft.Peer) {
 	return missed
 }
 
-// applyReportedDeletions stores and executes the deletion records that a peer has sent. It accepts only those for
-// groups in which the peer is an authorized voter.
+// applyReportedDeletions records the group deletions that a peer has reported, and erases the local replicas. It
+// ignores a deletion unless the peer is a voter of that group, and is authorized to delete it.
 func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, claims notice.Board) error {
 	var records notice.Board
 	for _, d := range claims.Deletions {
@@ -177,7 +184,8 @@ func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, cla
 	if records.Empty() {
 		return nil
 	}
-	// Use a local sequence number. A huge number from the peer could cause all other records to be evicted as too old.
+	// Renumber the peer's deletion records. Records are evicted by sequence number, so a huge number from the peer
+	// could make all other records look too old.
 	seq := h.Board().Next()
 	for i := range records.Deletions {
 		records.Deletions[i].Seq = seq
@@ -185,7 +193,8 @@ func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, cla
 	return h.post(ctx, records)
 }
 
-// exchange sends a request about deletions to the Host of a peer.
+// exchange asks a peer's Host whether the groups in b are deleted, or tells it that they are, depending on the kind. It
+// returns the deletions that the peer has recorded.
 func (h *Host) exchange(
 	ctx context.Context, to raft.Peer, kind byte, b notice.Board,
 ) (notice.Board, error) {
@@ -204,7 +213,7 @@ func (h *Host) exchange(
 	return notice.Decode(reply)
 }
 
-// Serve implements transport.Server. It answers the requests about deletions that Host.exchange sends.
+// Serve implements transport.Server. It answers other Hosts' queries and notifications about deleted groups.
 func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind != transport.AdminRequest || len(r.Body) == 0 ||
 		r.Body[0] != askNotices && r.Body[0] != tellNotices {

@@ -14,10 +14,11 @@ import (
 // chosen when the Host is created.
 type hostMode interface {
 	settings() *modeSettings
-	// links returns a replica's view of the liveness table, or nil if the Host exchanges no heartbeats.
+	// links returns the handle through which a replica learns whether its peers' processes are alive. It returns nil
+	// for a standalone replica, which has no process-level heartbeats.
 	links(g raft.GroupID) *liveness.Links
-	// beginLog handles the first write of a new log. It returns the log's state after that write. It also returns the
-	// write itself if that is deferred to the replica's first turn.
+	// beginLog initializes a new log with the write w, and returns the state of the log after that write. It either
+	// performs the write now, or returns it for the replica's event loop to perform.
 	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 		logmanager.Stored, *logmanager.Write, error)
 	// attach starts the goroutines that a replica needs, and returns its running applier.
@@ -26,29 +27,32 @@ type hostMode interface {
 	detach(r *Replica)
 	// done returns a channel that is closed when all of the replica's goroutines have ended.
 	done(r *Replica) <-chan struct{}
-	// stopHeartbeats and close are the first and the last step of the Host's shutdown, after its replicas have stopped.
+	// stopHeartbeats stops the heartbeats to other Hosts. Once all replicas have stopped, the Host's shutdown begins
+	// with this method, and ends with the close method.
 	stopHeartbeats()
 	close()
 }
 
-// modeSettings are the constants of a hostMode.
+// modeSettings are the settings that differ between a standalone replica and a Host of many groups.
 type modeSettings struct {
 	// sharedLog is set if several groups write to the log, and compete for its space.
 	sharedLog bool
-	// onDemand is set if a stable replica (see [core.Summary]) builds its view only when a reader asks for it (see
-	// view_demand.go), and is not woken for progress that changes only that view (see [member.Awaits]).
+	// onDemand makes a replica in a steady state (see [core.Summary]) rebuild its status only when somebody asks for
+	// it; see view_demand.go. The replica is then not woken just to update its status (see [member.Awaits]).
 	onDemand bool
-	// shrinkAfter is how long a replica keeps its buffers while it applies nothing, unless it quiesces earlier.
+	// shrinkAfter is how long a replica must have applied no entries before it frees its buffers. A quiescent replica
+	// frees them at once.
 	shrinkAfter time.Duration
-	// expectsJoiners is set if replicas are routinely moved to this Host, so that an empty replica needs no warning.
+	// expectsJoiners suppresses the warning about a replica that starts without data. That is normal on a Host to which
+	// replicas are routinely moved.
 	expectsJoiners bool
-	// emptying is the text that tells an operator how to delete a replica's data.
+	// emptying is the advice, for use in error messages, on how an operator can delete a replica's data.
 	emptying string
 }
 
 func (r *Replica) onDemand() bool { return r.host.mode.settings().onDemand }
 
-// sole is the hostMode of a standalone replica, whose private Host starts and stops with it.
+// sole implements hostMode for a Host that exists only to run one standalone replica, and starts and stops with it.
 type sole struct{ *Host }
 
 var soleSettings = modeSettings{
@@ -77,10 +81,11 @@ func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 
 func (s sole) attach(r *Replica, a *apply.Applier, report func()) *apply.Runner {
 	s.run(r.store, 1, 1, r.inbox.poke)
-	return apply.Start(a, report, r.End) // a standalone state machine always runs in the same goroutine
+	// Give a standalone replica's state machine a dedicated goroutine, instead of using a worker pool.
+	return apply.Start(a, report, r.End)
 }
 
-// shared is the hostMode of a Host of many groups.
+// shared implements hostMode for a Host that runs the replicas of many groups.
 type shared struct{ *Host }
 
 var sharedSettings = modeSettings{
@@ -94,7 +99,7 @@ func (shared) detach(*Replica)                        {}
 func (shared) done(r *Replica) <-chan struct{}        { return r.closed }
 func (s shared) stopHeartbeats()                      { s.liveness.stop() }
 
-// beginLog defers the write to the replica's first turn, so that many groups share one sync.
+// beginLog leaves the initial write of a new log to the replica's event loop, so that many new groups share one fsync.
 func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (
 	logmanager.Stored, *logmanager.Write, error,
 ) {

@@ -12,18 +12,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// notices holds the deletion records of groups and the drain records of processes that a Host knows of. A notice.Board
-// is a set of such records.
+// notices holds a Host's durable records of which groups are deleted, and which processes are being drained of their
+// replicas. A notice.Board is a set of such records.
 type notices struct {
 	saving sync.Mutex
-	stored atomic.Pointer[notice.Board] // nil in the private Host of a standalone replica
+	// stored is the in-memory copy of the records on disk. It is nil for a standalone replica.
+	stored atomic.Pointer[notice.Board]
 
-	// Host.mu guards free and unfreed.
-	free    func(raft.GroupID) error // the application's callback, see notice.Keeper.OnDeletion
-	unfreed []raft.GroupID           // the groups that were deleted before free was set
+	// free lets the application release the state machine of a deleted group. Host.mu guards it.
+	free func(raft.GroupID) error // see notice.Keeper.OnDeletion
+	// unfreed lists the groups that were deleted before the application set its deletion callback. Host.mu guards it.
+	unfreed []raft.GroupID
 }
 
-// Board returns the deletion and drain records that the Host has stored.
+// Board returns the Host's records of which groups are deleted, and which processes are being drained of their
+// replicas.
 func (h *Host) Board() notice.Board {
 	if b := h.notices.stored.Load(); b != nil {
 		return *b
@@ -38,12 +41,13 @@ func (h *Host) loadNotices() error {
 	return err
 }
 
-// record merges deletion and drain records into the stored set, and returns when they are durable.
+// record adds records of deleted groups and drained processes to those on disk, and returns when they are durable.
 func (h *Host) record(records notice.Board) error {
 	h.mu.Lock()
 	refusal := h.refusal
 	if refusal == nil {
-		h.claims.Add(1) // delays the shutdown, so that the data directory stays locked
+		// Make the Host's shutdown wait for this write, so that the data directory stays locked.
+		h.claims.Add(1)
 		defer h.claims.Done()
 	}
 	h.mu.Unlock()
@@ -69,8 +73,9 @@ func (h *Host) record(records notice.Board) error {
 	return nil
 }
 
-// post stores deletion and drain records, and erases the replicas of the deleted groups. Slow or failed erasures are
-// left to the cleanup goroutine, because the stored record already keeps the replica from serving.
+// post stores records of deleted groups and drained processes, and erases the local replicas of the deleted groups. If
+// erasing is slow or fails, the cleanup goroutine finishes it later. That is safe, because the stored record already
+// keeps the replica from serving.
 func (h *Host) post(ctx context.Context, records notice.Board) error {
 	if err := h.record(records); err != nil {
 		return err
@@ -83,8 +88,8 @@ func (h *Host) post(ctx context.Context, records notice.Board) error {
 	return nil
 }
 
-// noticePatience is how many election timeouts a Host waits for its replicas to be erased before it answers the sender
-// of a deletion record.
+// noticePatience limits how long a Host, when told that a group is deleted, waits for the local replica to be erased
+// before it replies. The unit is election timeouts.
 const noticePatience = 2
 
 var errRetired = errors.New("this process is retired, and takes no new groups; use another one, " +
@@ -93,7 +98,7 @@ var errRetired = errors.New("this process is retired, and takes no new groups; u
 // keeper is the part of a Host that only package admin uses.
 type keeper struct{ *Host }
 
-// Keeper returns the interface through which package admin stores drain and deletion records.
+// Keeper returns the internal interface through which package admin records deleted groups and drained processes.
 func (h *Host) Keeper() notice.Keeper { return keeper{h} }
 
 // Post implements notice.Keeper.
@@ -131,8 +136,9 @@ func (k keeper) Expect(g raft.GroupID, life uint64) {
 	}
 }
 
-// Succeeds implements notice.Keeper. A replica that has no life ID yet counts as a successor if it was created after
-// the deletion record was stored.
+// Succeeds implements notice.Keeper. It reports whether the local replica belongs to a newer group that reuses the name
+// of a deleted one. If the replica does not know its group's random ID yet, it counts as newer if it was created after
+// the deletion was recorded.
 func (k keeper) Succeeds(g raft.GroupID, deleted uint64) bool {
 	if life := k.Life(g); life != 0 {
 		return life != deleted && k.Board().Deleted(g, deleted)

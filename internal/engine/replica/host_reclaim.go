@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// shedding adds a lock to shard.Shedding. The log writer requests compactions, and the shards report their completion.
+// shedding rate-limits the requests for groups to compact the shared log. It needs a lock, because the log writer makes
+// the requests, while the event loops report their completion.
 type shedding struct {
 	mu sync.Mutex
 	shard.Shedding

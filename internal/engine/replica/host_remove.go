@@ -47,9 +47,10 @@ func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) er
 	}
 }
 
-// erase deletes the data of a claimed group that has no running member. It writes the group's tombstone to the log
-// before it deletes the snapshots: a log without its snapshots would be a damaged member, whereas leftover snapshots
-// are only garbage.
+// erase deletes a group's local data. The group must have no running member, and be locked with [Host.claim].
+//
+// It marks the log as removed before it deletes the snapshots. A crash in between then leaves only unused snapshots,
+// and not a log whose snapshots are missing.
 func (h *Host) erase(id raft.GroupID) error {
 	h.mu.RLock()
 	g := *h.groups[id]
@@ -70,12 +71,13 @@ func (h *Host) erase(id raft.GroupID) error {
 	return h.dataDir().RemoveGroup(id)
 }
 
-// noteRemovedFromGroup is a flag in the first byte of a tombstone's note. It means that the group has continued without
-// this member. The group's life ID may follow that byte.
+// noteRemovedFromGroup is a flag in the tombstone that an erased replica leaves in the shared log. It means that the
+// group has continued without this member. The flag is in the first byte of the tombstone's payload, and the group's
+// random ID (life ID) may follow.
 const noteRemovedFromGroup = 1
 
-// movedAway reports whether a tombstone's note belongs to a group that still exists on other Hosts. It also returns the
-// group's life ID, or 0 if that is unknown.
+// movedAway reports whether a group that was erased from this Host still exists on other Hosts, given the payload of
+// its tombstone in the log. It also returns the group's random ID (life ID), or 0 if that is unknown.
 func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool) {
 	if len(note) == 0 || note[0]&noteRemovedFromGroup == 0 {
 		return 0, false
@@ -93,7 +95,8 @@ func (r *Replica) GroupLife() uint64 {
 	return cmp.Or(r.view.Load().Configuration.Life, r.expectedLife.Load())
 }
 
-// Life returns the life ID of a stored group, from its member or its log. It returns 0 if neither has the ID.
+// Life returns a stored group's life ID, the random ID that distinguishes it from other groups of the same name. It
+// returns 0 if neither the local member nor the log has that ID.
 func (h *Host) Life(id raft.GroupID) uint64 {
 	var g hosted
 	h.mu.RLock()
@@ -107,7 +110,8 @@ func (h *Host) Life(id raft.GroupID) uint64 {
 	if g.life != 0 {
 		return g.life
 	}
-	s, _ := h.store.Load(id) // the readable part of a damaged log is enough
+	// Ignore the error: the readable part of a damaged log may still contain a configuration with the group's ID.
+	s, _ := h.store.Load(id)
 	if len(s.Configurations) == 0 {
 		return 0
 	}
@@ -116,7 +120,8 @@ func (h *Host) Life(id raft.GroupID) uint64 {
 	return c.Life
 }
 
-// storedLife is like Life for a claimed group, but also searches the group's snapshots.
+// storedLife returns a group's random ID (life ID). Unlike [Host.Life], it also searches the group's snapshots, so the
+// caller must have locked the group with [Host.claim].
 func (h *Host) storedLife(id raft.GroupID) uint64 {
 	life := h.Life(id)
 	if _, started := h.Group(id); life != 0 || started {
@@ -143,9 +148,9 @@ func (h *Host) loggedAsRemoved(id raft.GroupID) bool {
 	return err == nil && !member
 }
 
-// writeTombstone marks a group as removed in the log. It retries while the disk is full, because it can't back out: the
-// tombstone stays in the store's buffer and takes effect with the next write, so no member may start on the group's old
-// log.
+// writeTombstone marks a group as removed in the log, and keeps retrying while the disk is full. Giving up would be
+// unsafe. The tombstone stays in the store's buffer, and would later erase the log of a member that had been restarted
+// in the meantime.
 func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 	for {
 		err := h.engine.AfterWrites(func() error { return h.store.Remove(id, note) })
@@ -162,8 +167,8 @@ func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 
 const tombstonePause = 250 * time.Millisecond
 
-// checkTombstone prepares to start a group that was removed from this Host earlier. It refuses to bootstrap a group
-// that still exists elsewhere.
+// checkTombstone prepares the start of a group whose replica was erased from this Host earlier, by deleting leftover
+// snapshots. It fails if the options would bootstrap the group again although it still exists on other Hosts.
 func (h *Host) checkTombstone(o *Options) error {
 	note, removed := h.store.Tombstone(o.Group)
 	if !removed {
@@ -174,7 +179,8 @@ func (h *Host) checkTombstone(o *Options) error {
 			"here. To join it, or a new group of that name, start without BootstrapIfEmpty. If no process "+
 			"has a group of that name any more, raftctl delete-group ends this refusal", raft.ErrRemoved)
 	}
-	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old member's snapshots
+	// Delete any snapshots that the erased replica has left, so that the new replica does not load them.
+	return h.dataDir().RemoveGroup(o.Group)
 }
 
 // sweep deletes the files of removed groups that a crash has left behind.

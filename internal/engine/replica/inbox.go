@@ -11,51 +11,58 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// inbox queues the input from other goroutines to the member. They append under a lock that is never held for long, and
-// each turn takes everything at once.
+// inbox queues input from other goroutines for the member's event loop. They append under a lock that is held only
+// briefly, and each iteration of the loop takes everything at once.
 type inbox struct {
 	budget   *engine.Budget // limits the queued messages of all members of the Host
 	restored atomic.Int64   // the bytes that the state machine has read from installed snapshots
 
-	mu     sync.Mutex
-	slot   *engine.Slot // nil until the member is running
-	closed error        // the error for new input, once the member has stopped
-	work   *work        // nil while the inbox is empty
+	mu sync.Mutex
+	// slot is the handle for waking the member's event loop. It is nil until the member is running.
+	slot   *engine.Slot
+	closed error // the error for new input, once the member has stopped
+	// work is the queued input, or nil while the inbox is empty.
+	work *work
 }
 
-// work is the batch of input that one turn takes from the inbox.
+// work is the batch of input that one iteration of the event loop takes from the inbox.
 type work struct {
 	member.Inputs[*waiter]
-	bulkBytes int             // the sum of bulkBytes over Messages
-	tuner     *tuneCall       // the caller that waits for Inputs.Tune
-	viewers   []chan struct{} // the callers of Replica.viewAfterTurn
+	// bulkBytes is the total size of the log entries and commands in the queued messages.
+	bulkBytes int
+	// tuner is the call of Replica.Tune that waits for its new settings to take effect, or nil.
+	tuner *tuneCall
+	// viewers has a channel for each caller that waits for a fresh status. The event loop closes them after publishing
+	// one.
+	viewers []chan struct{}
 }
 
-// spareWork pools empty work objects, so that only members with input hold buffers.
+// spareWork pools empty input batches, so that idle members need no buffers of their own.
 var spareWork = sync.Pool{New: func() any { return new(work) }}
 
 // messageBytes estimates the memory that a message takes, excluding its entries or commands.
 const messageBytes = 256
 
-// charged returns the number of bytes that the queued messages are charged in the inbox budget.
+// charged returns how many bytes the queued messages count against the Host's memory limit for received messages.
 func (w *work) charged() int64 { return int64(w.bulkBytes + messageBytes*len(w.Messages)) }
 
 const (
 	maxInboxMessages = 8192
 	maxInboxStreams  = 1024
-	// maxInboxBulkBytes limits the size of the entries and commands in queued messages. A larger message is accepted if
-	// no other message with entries or commands is queued.
+	// maxInboxBulkBytes limits the total size of the entries and commands in queued messages. A single message may
+	// exceed the limit if no other queued message carries entries or commands.
 	maxInboxBulkBytes = 64 << 20
 )
 
-// open connects the inbox to the engine, and schedules the member's first turn.
+// open connects the inbox to the event loop, and schedules the member to run for the first time.
 func (in *inbox) open(slot *engine.Slot) {
 	in.mu.Lock()
 	in.slot = slot
 	in.unlockAndWake()
 }
 
-// accept calls add under the lock to queue input, and wakes the member. It returns an error if the inbox is closed.
+// accept lets the given function add input to the inbox under the lock, and then wakes the member. It returns an error
+// if the inbox is closed.
 func (in *inbox) accept(add func(*work)) error {
 	in.mu.Lock()
 	if err := in.closed; err != nil {
@@ -70,7 +77,8 @@ func (in *inbox) accept(add func(*work)) error {
 	return nil
 }
 
-// serve calls input through [engine.Slot.Serve], or directly if the member is not running yet.
+// serve calls a function that queues input. If the member is running and its event loop is idle, serve then processes
+// that input in the calling goroutine. See [engine.Slot.Serve].
 func (in *inbox) serve(input func()) {
 	in.mu.Lock()
 	slot := in.slot
@@ -82,7 +90,7 @@ func (in *inbox) serve(input func()) {
 	slot.Serve(input)
 }
 
-// note is like accept, for input that can be dropped silently if the member has stopped.
+// note queues input for the member, or silently drops it if the member has stopped.
 func (in *inbox) note(add func(*work)) { _ = in.accept(add) }
 
 func (in *inbox) propose(c *waiter) error {
@@ -121,8 +129,8 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	return dropped
 }
 
-// addStreamEvent queues a stream event, in order with the messages. If the queue is full, the event is dropped, and the
-// core falls back on its timeouts.
+// addStreamEvent queues a notification about a peer's connection, for instance that it broke, in order with the
+// messages. If the queue is full, the notification is dropped, and the Raft core relies on its timeouts.
 func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
 	in.note(func(w *work) {
 		if len(w.Streams) < maxInboxStreams {
@@ -168,7 +176,7 @@ func (in *inbox) InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (t
 	return in.accept(func(w *work) { w.Installed = append(w.Installed, end) }) == nil
 }
 
-// poke schedules a turn of the member without queuing input. Call it after changing state that a turn reads.
+// poke wakes the member's event loop without queuing input. Call it after changing shared state that the loop reads.
 func (in *inbox) poke() {
 	in.mu.Lock()
 	in.unlockAndWake()
@@ -182,7 +190,8 @@ func (in *inbox) unlockAndWake() {
 	}
 }
 
-// take removes and returns all queued input. The caller returns the object to spareWork once it is empty.
+// take removes and returns all queued input. After processing it, the caller puts the emptied batch into the spareWork
+// pool.
 func (in *inbox) take() *work {
 	in.mu.Lock()
 	w := in.work

@@ -12,13 +12,15 @@ import (
 // knownLeader holds the leader that this member knows, and lets callers wait for a change. A zero peer means that no
 // leader is known.
 type knownLeader struct {
-	peer atomic.Pointer[raft.Peer] // never nil
+	// peer is the current leader. It is never nil, but points to a zero Peer while no leader is known.
+	peer atomic.Pointer[raft.Peer]
 
-	mu      sync.Mutex
-	changed chan struct{} // closed at the next change, and by wake
+	mu sync.Mutex
+	// changed is closed and replaced to wake all waiting callers, usually because the leader has changed.
+	changed chan struct{}
 }
 
-// start must be called before anything else.
+// start initializes l. Call it before any other method.
 func (l *knownLeader) start() {
 	l.peer.Store(&raft.Peer{})
 	l.changed = make(chan struct{})
@@ -41,7 +43,7 @@ func (l *knownLeader) wake() {
 	l.wakeLocked()
 }
 
-// wakeLocked must be called with the lock held.
+// wakeLocked wakes all callers that wait for a change of leader. The caller must hold l.mu.
 func (l *knownLeader) wakeLocked() {
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -92,7 +94,7 @@ func (r *Replica) awaitLeader(ctx context.Context, orRemoved bool) (raft.Peer, e
 	}
 }
 
-// awaitOtherLeader returns when the leader is no longer old, or after d.
+// awaitOtherLeader waits until the known leader differs from the given peer, but no longer than d.
 func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Duration) error {
 	p, changed := r.leader.watch()
 	if p != old {
@@ -110,8 +112,8 @@ func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Du
 	return nil
 }
 
-// awaitNoLeader returns a zero peer once no leader has been known for the duration quiet. If a leader is still known
-// when the duration patience has passed, awaitNoLeader returns that leader.
+// awaitNoLeader waits until this member has been without a leader for a while, and then returns a zero peer. The
+// parameter "quiet" says for how long. If there is still a leader after the timeout "patience", it returns that leader.
 func (r *Replica) awaitNoLeader(ctx context.Context, patience, quiet time.Duration) (raft.Peer,
 	error) {
 	end := time.Now().Add(patience)

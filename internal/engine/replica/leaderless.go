@@ -12,18 +12,20 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// leaderless tracks a period in which a member knows no leader. All voters then ask each other for votes, so a silent
-// voter is down or unreachable. The exception is two voters with NeverLeader, which send each other nothing.
+// leaderless tracks a period in which this member knows no leader, in order to report which voters are unreachable.
+// Without a leader, all voters request votes from each other, so silence means that a voter is down or cut off. The
+// exception is that two voters with the priority NeverLeader send each other nothing.
 //
-// A View holds an immutable copy.
+// The copy in a [View] is immutable.
 type leaderless struct {
-	since  time.Duration
-	heard  map[raft.PeerID]time.Duration // when the last message from each member arrived
-	logged int                           // the number of warnings that were due so far
+	since time.Duration
+	heard map[raft.PeerID]time.Duration // when the last message from each member arrived
+	// logged counts the "no leader" warnings so far, including suppressed ones. It determines when the next is due.
+	logged int
 }
 
-// leaderlessLines are the durations without a leader after which a warning is logged. The last one is also the interval
-// for all further warnings.
+// leaderlessLines is the schedule of "no leader" warnings, measured from when the leader was lost. After the last of
+// these durations, the warning repeats at that interval.
 var leaderlessLines = [...]time.Duration{10 * time.Second, time.Minute, 10 * time.Minute}
 
 func newLeaderless(now time.Duration) *leaderless {
@@ -80,7 +82,7 @@ func (l *loop) reportLeaderless(now time.Duration) {
 	l.replica.log.Warn("raft: " + l.replica.whyNoLeader(s))
 }
 
-// leaderlessDeadline returns when reportLeaderless has something to do.
+// leaderlessDeadline returns when the next "no leader" warning is due.
 func (l *loop) leaderlessDeadline() time.Duration {
 	if l.leaderless == nil {
 		return math.MaxInt64

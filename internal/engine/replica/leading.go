@@ -23,8 +23,8 @@ func (r *Replica) WhileLeading(
 		if err != nil {
 			return r.Wrap("lead", raft.NotAppended, err)
 		}
-		// Confirm the lease with a read. The read notices sooner than the event loop if the computer was suspended, and
-		// it waits for any trial restore to finish.
+		// Confirm the leader lease with a read. If the machine was suspended, a read notices the expired lease sooner
+		// than the event loop does. A read also waits while a backup is being tested on the state machine.
 		if _, err := r.Read(ctx, ReadOptions{Mode: Lease}); err != nil {
 			return r.Wrap("lead", raft.NotAppended, errors.Unwrap(err))
 		}
@@ -37,10 +37,12 @@ func (r *Replica) WhileLeading(
 	}
 }
 
-// awaitTenure waits for a period of exclusive leadership ([member.Tenure]), and returns its term.
+// awaitTenure waits until this member is a leader that holds a lease and has applied the entries of earlier leaders
+// (see [member.Tenure]). It returns the term.
 func (r *Replica) awaitTenure(ctx context.Context) (raft.Term, error) {
 	for {
-		_, woken := r.leader.watch() // woken also fires when this member is removed
+		// Watch the leader, because this channel is also closed when this member is removed from the group.
+		_, woken := r.leader.watch()
 		if err := r.CheckMember(); err != nil {
 			return 0, err
 		}
@@ -62,17 +64,21 @@ func (r *Replica) awaitTenure(ctx context.Context) (raft.Term, error) {
 // errTenureEnded is the cause with which the context of WhileLeading is canceled when the lease ends.
 var errTenureEnded = fmt.Errorf("%w: another member may lead soon", raft.ErrLeadershipLost)
 
-// tenure tracks the current period of exclusive leadership ([member.Tenure]), and the WhileLeading functions that run
-// in it.
+// tenure tracks the period in which this member holds the leader lease ([member.Tenure]). When the period ends, it
+// cancels the callbacks that WhileLeading is running.
 type tenure struct {
-	wanted  atomic.Int32 // the number of active calls of WhileLeading
-	working atomic.Int32 // the number of those calls whose function is running
+	wanted atomic.Int32 // the number of active calls of WhileLeading
+	// working is the number of WhileLeading callbacks that are running.
+	working atomic.Int32
 
-	mu      sync.Mutex
-	term    raft.Term     // 0 outside a period of exclusive leadership
-	end     time.Duration // when the lease runs out
-	expiry  *time.Timer   // calls expire at end; created on first use
-	changed chan struct{} // closed when term changes; created by watch
+	mu sync.Mutex
+	// term is the term in which this member holds the leader lease and may run leader-only work, or else 0.
+	term raft.Term
+	end  time.Duration // when the lease runs out
+	// expiry fires when the leader lease runs out. It is created on first use.
+	expiry *time.Timer
+	// changed is closed when t.term changes. It is created only when somebody waits for that.
+	changed chan struct{}
 	works   []*task
 }
 
@@ -85,7 +91,8 @@ type task struct {
 // want adds delta to the number of active calls of WhileLeading.
 func (t *tenure) want(delta int32, in *inbox) {
 	t.wanted.Add(delta)
-	in.poke() // the next turn reads the new count
+	// Wake the event loop, so that it sees the new number of WhileLeading calls.
+	in.poke()
 }
 
 func (t *tenure) watch() (raft.Term, <-chan struct{}) {
@@ -97,7 +104,8 @@ func (t *tenure) watch() (raft.Term, <-chan struct{}) {
 	return t.term, t.changed
 }
 
-// begin registers a WhileLeading function for term. It returns nil if exclusive leadership in that term has ended.
+// begin registers a WhileLeading callback that is about to run, and creates its context. It returns nil if this member
+// no longer holds the leader lease in the given term.
 func (t *tenure) begin(ctx context.Context, term raft.Term) *task {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,8 +128,9 @@ func (t *tenure) finish(w *task, in *inbox) {
 	in.poke()
 }
 
-// set begins or extends exclusive leadership in term until end, or ends it if term is 0. When it returns, the contexts
-// of any previous term are canceled. Only the loop calls it.
+// set records that this member holds the leader lease in the given term until the given time. Term 0 means that it
+// holds no lease. If the term changes, set cancels the running WhileLeading callbacks before it returns. Only the event
+// loop calls it.
 func (t *tenure) set(r *Replica, term raft.Term, end time.Duration, cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -141,17 +150,19 @@ func (t *tenure) set(r *Replica, term raft.Term, end time.Duration, cause error)
 	}
 }
 
-// expire ends exclusive leadership when the lease has run out. It runs from a timer because the loop may be delayed,
-// for instance by a blocking logger, while another member is about to become leader.
+// expire cancels the WhileLeading callbacks when the leader lease has run out. It runs from a timer because the event
+// loop may be delayed, for instance by a blocking logger, while another member is about to become leader.
 func (t *tenure) expire(r *Replica) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.now() >= t.end { // otherwise the lease was just renewed
+	// Check the time again, because the lease may have been renewed just as the timer fired.
+	if r.now() >= t.end {
 		t.change(0, errTenureEnded)
 	}
 }
 
-// change sets the term, and cancels the functions of the previous term. It must be called with the lock held.
+// change sets the term, and cancels the contexts of the WhileLeading callbacks from the previous term. The caller must
+// hold t.mu.
 func (t *tenure) change(term raft.Term, cause error) {
 	if t.term == term {
 		return

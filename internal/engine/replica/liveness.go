@@ -15,13 +15,15 @@ import (
 // livenessLoop exchanges heartbeats between a Host and its peers. It has a goroutine of its own: a
 // process whose shards are busy must not seem dead.
 type livenessLoop struct {
-	host           *Host
-	table          *liveness.Table
-	changed        chan struct{} // signals that the table's deadline may have changed
+	host  *Host
+	table *liveness.Table
+	// changed wakes the heartbeat goroutine, so that it recomputes its next deadline.
+	changed        chan struct{}
 	stopping, done chan struct{}
 }
 
-// newLivenessLoop registers the handler for Host heartbeats and stream events. Nothing is sent until run is called.
+// newLivenessLoop creates the loop that exchanges heartbeats with other Hosts, and registers it with the transport.
+// Nothing is sent until its run method is called.
 func (h *Host) newLivenessLoop() (*livenessLoop, error) {
 	o := &h.opts
 	b := &livenessLoop{
@@ -117,14 +119,16 @@ func (b *livenessLoop) StreamReset(from raft.PeerID) {
 // Delivering implements transport.ProgressWatcher.
 func (b *livenessLoop) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
 
-// closeLinks removes the member from the liveness table, so that its peers notice that it has stopped.
+// closeLinks stops the Host's process-level heartbeats from covering this member, so that its peers notice that it has
+// stopped.
 func (r *Replica) closeLinks() {
 	if r.links != nil {
 		r.links.Close()
 	}
 }
 
-// stalledFor returns the age of the oldest unfinished work in the member's Host, or 0 if the Host is not stalled.
+// stalledFor returns how far the Host's event loops or disk are lagging, if they are so slow that the Host should not
+// lead any group. Otherwise it returns 0.
 func (r *Replica) stalledFor() time.Duration {
 	if r.links == nil || !r.links.Self().Stalled {
 		return 0

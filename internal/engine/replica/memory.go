@@ -14,42 +14,48 @@ const (
 	hostCacheBytes = 128 << 20
 	// minApplyBytes is the size of an apply batch while the Host's cache budget is exhausted.
 	minApplyBytes = 64 << 10
-	// cacheUnit is the granularity at which the cache budget is charged, so that most turns need not update it.
+	// cacheUnit is the granularity at which cached entries count against the Host's memory budget. Rounding avoids
+	// updating the shared counter for every small change.
 	cacheUnit = 4 << 10
 )
 
-// sharedMemory is the memory that the members of a Host have in common.
+// sharedMemory holds the cache budget and the object pools that all members of a Host share.
 type sharedMemory struct {
-	cache     *engine.Budget // nil for a standalone replica
-	waiters   sync.Pool      // holds *waiter
-	readCalls sync.Pool      // holds *readCall
+	// cache limits the memory for cached log entries. It is nil, meaning no shared limit, for a standalone replica.
+	cache     *engine.Budget
+	waiters   sync.Pool // holds *waiter
+	readCalls sync.Pool // holds *readCall
 }
 
 // memory tracks a member's share of the cache budget, and when to free its buffers.
 type memory struct {
-	charged  int64         // the bytes that are charged to sharedMemory.cache
+	// charged is how many bytes of the Host's budget for cached log entries this member has reserved.
+	charged  int64
 	applied  bool          // the applier has had work since its buffers were last freed
 	shrinkAt time.Duration // when to free the buffers, or 0 if that is not scheduled
 }
 
-// noteApplied records that the applier has work, which postpones freeing the buffers.
+// noteApplied records that the member is applying entries. That restarts the idle period after which its buffers are
+// freed.
 func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
 
-// manageMemory runs at the end of a turn, and frees the buffers of an idle member. It returns when the member needs
-// another turn to do that.
+// manageMemory runs after each iteration of the event loop, and frees the member's buffers once it has been idle for
+// long enough. It returns the time at which it must be called again.
 func (l *loop) manageMemory(now time.Duration) time.Duration {
 	m, mode := &l.memory, l.replica.host.mode
 	if l.replica.host.memory.cache != nil {
 		defer l.member.TrimCache(l.affordCache)
 	}
-	if m.shrinkAt == 0 { // even an idle turn allocates buffers, see core.Core.Take
+	// Schedule freeing the buffers even if nothing was applied. Every iteration of the event loop allocates some; see
+	// core.Core.Take.
+	if m.shrinkAt == 0 {
 		m.shrinkAt = now + mode.settings().shrinkAfter
 	}
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
 	}
-	// Don't shrink before the pending status is published. Otherwise shrinking and publishing would keep scheduling
-	// each other.
+	// Don't free the buffers while a status update is pending. Otherwise each of these two actions would schedule the
+	// other one again, and the member would never become idle.
 	if l.stale {
 		return shard.Never
 	}
@@ -61,8 +67,9 @@ func (l *loop) manageMemory(now time.Duration) time.Duration {
 	return shard.Never
 }
 
-// affordCache charges the Host's budget for the member's cached entries, and reports whether they fit. A received entry
-// keeps its whole network frame in memory, including the entries of other groups.
+// affordCache reserves memory for the member's cached log entries in the Host's budget, and reports whether they fit.
+// The real cost can be higher: a received entry keeps its whole network frame in memory, including the entries of other
+// groups.
 func (l *loop) affordCache(bytes int) bool {
 	budget, m := l.replica.host.memory.cache, &l.memory
 	size := int64(bytes) / cacheUnit * cacheUnit

@@ -59,19 +59,21 @@ func (m *metrics) load(h *Host) Metrics {
 	return out
 }
 
-// metrics holds the counters that [Replica.Metrics] reads. Each field except failed is written by only one goroutine.
+// metrics holds the counters that [Replica.Metrics] reads. Each is written by only one goroutine, except for the
+// counters of failed commands.
 type metrics struct {
 	commit, apply, read, snapshot histogram
 
 	elections     atomic.Uint64
 	leaderChanges atomic.Uint64
-	led           raft.Term // the last term whose leader was counted; only the loop uses it
-	appliedBytes  atomic.Uint64
-	failed        [len(failureCauses)]atomic.Uint64
+	// led is the last term for which leaderChanges was incremented. Only the event loop uses it.
+	led          raft.Term
+	appliedBytes atomic.Uint64
+	failed       [len(failureCauses)]atomic.Uint64
 }
 
-// bucketBounds are the upper bounds of the histogram buckets. They range from the sync of a fast disk to the snapshot
-// of a large state.
+// bucketBounds are the upper bounds of the latency histograms' buckets. They must cover both an fsync on a fast disk,
+// and taking a snapshot of a large state.
 var bucketBounds = [...]time.Duration{
 	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -108,13 +110,14 @@ func (h *histogram) load() Histogram {
 	return out
 }
 
-// noteCommitted records the commit latency of the local commands in w. Commands that were proposed in the same turn
-// have the same latency, so consecutive ones are recorded together.
+// noteCommitted records the commit latency of the commands in w that were submitted on this member. Consecutive
+// commands with the same proposal time are recorded in one histogram update.
 func (m *metrics) noteCommitted(now time.Duration, w *apply.Work) {
 	since, times := time.Duration(0), 0
 	note := func(one apply.Waiter) {
 		w, ok := one.(*waiter)
-		if !ok { // nobody waits for the entry
+		// Skip an entry for which no local caller is waiting.
+		if !ok {
 			return
 		}
 		if w.since != since && times > 0 {
@@ -196,7 +199,8 @@ func (h *Host) Metrics() Metrics {
 			continue
 		}
 		select {
-		case <-g.replica.closed: // already counted in h.ended
+		// Skip a replica that has shut down. Its metrics are already in the Host's total for stopped replicas.
+		case <-g.replica.closed:
 		default:
 			sum.include(&g.replica.metrics)
 		}

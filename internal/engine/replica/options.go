@@ -22,44 +22,49 @@ type Options struct {
 	Cluster string
 	Dir     string
 
-	First       raft.Configuration // the group's initial voters and learners
-	FirstIndex  raft.Index         // the index of the initial configuration entry; 0 means 1
-	NeverFounds bool               // the replica must not bootstrap the group
+	First raft.Configuration // the group's initial voters and learners
+	// FirstIndex is the log index at which a new group starts, with its initial configuration. The default is 1.
+	FirstIndex  raft.Index
+	NeverFounds bool // the replica must not bootstrap the group
 	Origin      uint32
 
 	Witness      bool
 	StateMachine fsm.StateMachine // nil for a witness
 	Transport    transport.Transport
-	Store        logmanager.Store // if nil, files in Dir or the Host's log are used
-	Snapshots    snapshot.Store   // if nil, files in Dir are used
-	Logger       *slog.Logger
-	Owner        Owner
+	// Store is the log store. If it is nil, the replica uses the Host's shared log or, if standalone, files in Dir.
+	Store     logmanager.Store
+	Snapshots snapshot.Store // if nil, files in Dir are used
+	Logger    *slog.Logger
+	Owner     Owner
 
 	Labels  map[string]string
 	Version uint32
-	// HoldsVersion, if not nil, keeps the group's version from rising for as long as it returns true.
+	// HoldsVersion delays an upgrade: while it returns true, the group's application version is not raised. It may be
+	// nil.
 	HoldsVersion   func() bool
 	VerifyInterval time.Duration
 	Schema         string // describes the commands that the state machine can apply, see core.Options
 	CheckCommand   func(cmd []byte, schema string, version uint32) error
-	// Trier is the state machine if it may ask for a trial of a command, and otherwise nil.
+	// Trier does a dry run of commands before they are proposed. It is nil if the state machine does not support that.
 	Trier            Trier
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool
 
 	MaxCommandBytes int
-	MaxPendingBytes int64 // includes the framing of the entries
-	MaxEntryBytes   int   // the size of the entries that fit into one message
-	Replication     replicator.Limits
+	// MaxPendingBytes limits the total size of unfinished commands, including the headers of their log entries.
+	MaxPendingBytes int64
+	// MaxEntryBytes is how many bytes of log entries fit into one transport message.
+	MaxEntryBytes int
+	Replication   replicator.Limits
 }
 
-// Owner is implemented by the public API that wraps a replica. It makes the decisions that depend on the user's
-// options.
+// Owner is the set of callbacks from a replica to package node, which wraps it. They cover decisions that depend on the
+// user's options, such as authorization.
 type Owner interface {
 	// Authorize returns an error unless the member from may perform the action. It is called concurrently.
 	Authorize(from raft.PeerID, a Action) error
-	// CheckFirst returns an error if a group can't be bootstrapped from Options.First.
+	// CheckFirst returns an error if a group can't be bootstrapped with the initial configuration, Options.First.
 	CheckFirst() error
 	// Leads is called with the term when the member becomes leader, and with 0 when it stops leading. It must not
 	// block.

@@ -3,18 +3,19 @@ package replica
 import "time"
 
 const (
-	// longPause is the shortest pause in applying commands that clients notice.
+	// longPause is how long the state machine may block commands for a snapshot or digest before a warning is logged.
+	// Clients hardly notice shorter pauses.
 	longPause = 100 * time.Millisecond
-	// ongoingPause is how long a pause may last before it is logged without waiting for its end. The cause then appears
-	// in the log before a leader loses its leadership because of the pause.
+	// ongoingPause is the delay before warning that a snapshot or digest is still blocking commands. Warning early puts
+	// the cause into the log before the stall makes a leader step down.
 	ongoingPause = time.Second
 
 	pauseHint = "keep large collections in a typed.Map, or else let the method only pin the state, " +
 		"and write it in Save; see docs/STATE_MACHINES.md#large-states"
 )
 
-// watchPause logs a warning if the state machine's Snapshot or Digest method blocks commands for long. Call end when
-// the method returns. See [apply.Applier].Pausing.
+// watchPause times a call of the state machine's Snapshot or Digest method, and warns if it blocks commands for long.
+// Call the returned function when the method returns. See [apply.Applier].Pausing.
 func (r *Replica) watchPause(method string) (end func()) {
 	begun := time.Now()
 	warn := func(text string) {

@@ -14,7 +14,7 @@ func (l *loop) publish(now time.Duration) {
 	l.connectVoters()
 }
 
-// updateStatus publishes a new view, and logs the changes that an operator should know about.
+// updateStatus publishes a new copy of the member's status, and logs the changes that an operator should know about.
 func (l *loop) updateStatus(now time.Duration) {
 	s := l.newView(now)
 	c := s.Status
@@ -25,14 +25,14 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.replica.reportMetadata(l.replica.view.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
 	l.reportCatchUpBlockers(now, c.Peers)
-	// Store the settled range before the status, so that the range is never older than the status.
+	// Publish the range of committed, durable entries first, so that it is never older than the published status.
 	l.replica.settled.store(l.member.Settled())
 	l.replica.setStatus(s)
 	l.replica.lock.outdated.Store(false)
 	l.publishedAt, l.stale, l.statusUrgent, l.summary = now, false, false, l.member.Summary()
 }
 
-// newView returns a copy of the member's state after the turn at the given time.
+// newView returns a copy of the member's status. The argument is the time at which the member's event loop last ran.
 func (l *loop) newView(at time.Duration) *View {
 	facts := l.member.Facts()
 	v := &View{
@@ -45,7 +45,8 @@ func (l *loop) newView(at time.Duration) *View {
 	}
 	for i := range v.Peers {
 		p, seen, timeout := &v.Peers[i], &v.Seen.Peers[i], v.electionTimeout
-		// Allow twice the timeout for the stream of entries, because its pings are one timeout apart.
+		// Skip peers that have answered recently. The connection that carries entries is pinged only once per timeout,
+		// so allow it twice as long.
 		if p.LastHeard <= timeout && seen.Entries.Quiet <= 2*timeout {
 			continue
 		}

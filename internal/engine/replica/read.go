@@ -56,7 +56,8 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 	bounded := o.Mode != Stale || o.MaxStale > 0
 	confirm := ReadIndex
 	if local {
-		confirm = Stale // the index is known, so the read only waits until it is applied
+		// The read index is already known, so don't ask the leader. Only wait until that index is applied.
+		confirm = Stale
 	} else if o.Mode == Lease {
 		confirm = Lease
 	}
@@ -119,11 +120,11 @@ func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 	return nil
 }
 
-// maxPendingReads is how many callers may wait in awaitApplied.
+// maxPendingReads limits how many reads may wait at once for a read index or for entries to be applied.
 const maxPendingReads = 1 << 16
 
-// awaitApplied waits until this member has applied the index until, and returns that index. Unless confirm is Stale, it
-// first gets a read index from the leader, and uses that instead if it is higher.
+// awaitApplied waits until this member has applied the given index. Unless the mode is Stale, it first gets a read
+// index from the leader, and waits for the higher of the two. It returns the index that it waited for.
 func (r *Replica) awaitApplied(
 	ctx context.Context, until raft.Index, confirm ReadMode,
 ) (raft.Index, error) {

@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Commands yields the commands between two indexes as they are applied. See node.Node.ReadLog.
+// Commands yields the commands in the given range of log indexes, waiting for each to be applied. See
+// node.Node.ReadLog.
 func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[raft.Entry, error] {
 	return func(yield func(raft.Entry, error) bool) {
 		if err := r.yieldCommands(ctx, max(from, 1), to, yield); err != nil {
@@ -22,7 +23,8 @@ func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[r
 func (r *Replica) yieldCommands(
 	ctx context.Context, next, last raft.Index, yield func(raft.Entry, error) bool,
 ) error {
-	if err := r.CheckFull(); err != nil { // a witness does not know which commands took effect
+	// Fail on a witness. It has no state machine, so it does not know which commands took effect.
+	if err := r.CheckFull(); err != nil {
 		return err
 	}
 	for next <= last {
@@ -48,11 +50,11 @@ func (r *Replica) yieldCommands(
 	return nil
 }
 
-// settled is the range of entries that are committed and in the store. Each turn updates it, whereas a status update
-// may be delayed by the Host's rate limit.
+// settled is the range of log entries that are both committed and durable. Unlike the member's status, which is
+// rate-limited, it is updated in every iteration of the event loop.
 //
-// A reader never sees an old value of first together with a new value of last. That matters because installing a
-// snapshot raises both indexes, and may skip over entries that were not committed.
+// A reader must never combine an old lower bound with a new upper bound. Installing a snapshot raises both, and such a
+// mixed range could include uncommitted entries that the snapshot has replaced.
 type settled struct{ first, last atomic.Uint64 }
 
 func (s *settled) store(first, last raft.Index) {
@@ -65,8 +67,9 @@ func (s *settled) load() (first, last raft.Index) {
 	return raft.Index(s.first.Load()), last
 }
 
-// awaitStored waits until entry i is applied and in the store, and returns the last such index. Being applied is not
-// enough: until the disk has caught up, the store may still have an entry of another leader at that index.
+// awaitStored waits until entry i is both applied and durable, and returns the highest index that is both. An entry can
+// be applied before it is written locally. Until then, the store may still have an earlier leader's entry at that
+// index.
 func (r *Replica) awaitStored(ctx context.Context, i raft.Index) (raft.Index, error) {
 	if _, err := r.awaitApplied(ctx, i, Stale); err != nil {
 		return 0, err

@@ -18,20 +18,25 @@ import (
 
 // Replica is a member that runs in real time. Its methods may be called concurrently.
 type Replica struct {
-	// Every turn or command uses the first two groups of fields. They are adjacent because, with thousands of replicas,
-	// each cache line that is touched is a cache miss.
-	host        *Host
-	links       *liveness.Links // nil if the Host exchanges no heartbeats
-	epoch       time.Time       // the origin of the times that now returns
-	over        atomic.Bool     // set when ending is closed, and cheaper to check
-	lock        memberLock
-	inbox       inbox
-	settled     settled
-	enqueued    atomic.Uint64 // the last index that was passed to the applier
-	view        atomic.Pointer[View]
-	applier     *apply.Runner
-	applied     *member.Applied
-	appliedTime atomic.Uint64 // the latest timestamp that the state machine has seen, encoded
+	// The first two blocks of fields are used on the hot path. Keep them together: with thousands of replicas, each
+	// cache line that is touched is a cache miss.
+	host *Host
+	// links reports whether the peers' processes are alive, based on heartbeats between Hosts. It is nil for a
+	// standalone replica.
+	links *liveness.Links
+	// epoch is the zero point of the replica's monotonic clock.
+	epoch time.Time
+	// over is set when shutdown begins. It is cheaper to check than the channel r.ending.
+	over     atomic.Bool
+	lock     memberLock
+	inbox    inbox
+	settled  settled
+	enqueued atomic.Uint64 // the last index that was passed to the applier
+	view     atomic.Pointer[View]
+	applier  *apply.Runner
+	applied  *member.Applied
+	// appliedTime is the latest entry timestamp that the state machine has seen, in the format of raft.EncodeTime.
+	appliedTime atomic.Uint64
 	snapshotter *snapshotter.Snapshotter
 	verifier    verifier
 	tenure      tenure
@@ -42,43 +47,50 @@ type Replica struct {
 	leader          knownLeader
 	loop            publisher
 
-	opts           Options
-	log            *slog.Logger
-	store          logmanager.Store
-	storeInUse     sync.RWMutex // keeps the store open for ReadLog
-	ledger         *apply.Ledger
-	snapshots      snapshot.Store
-	closeSnapshots func() error   // nil if the snapshot store came with the options
+	opts  Options
+	log   *slog.Logger
+	store logmanager.Store
+	// storeInUse is read-locked while ReadLog reads the log store, so that shutdown can't close the store meanwhile.
+	storeInUse sync.RWMutex
+	ledger     *apply.Ledger
+	snapshots  snapshot.Store
+	// closeSnapshots closes the snapshot store. It is nil if the application owns the store.
+	closeSnapshots func() error
 	discarding     sync.WaitGroup // the goroutines that close discarded snapshots
 	tuned          atomic.Pointer[Tuned]
-	tuning         sync.Mutex // held during Tune
+	// tuning serializes the calls of Tune, which changes settings at run time.
+	tuning sync.Mutex
 
-	callbacks    callbacks
-	goroutines   goroutines
-	busy         atomic.Pointer[busyError]
-	published    *member.Readable
-	pendingReads atomic.Int64  // the number of callers in awaitApplied
+	callbacks  callbacks
+	goroutines goroutines
+	busy       atomic.Pointer[busyError]
+	published  *member.Readable
+	// pendingReads counts the reads that wait for a read index or for entries to be applied.
+	pendingReads atomic.Int64
 	leaseMisses  atomic.Uint64 // the number of Lease reads that found no valid local lease
 	dropped      atomic.Uint64
 	events       events
 	metrics      metrics
 
-	// expectedLife stands in for the group's life ID until the configuration contains a life ID. See
-	// notice.Keeper.Expect.
+	// expectedLife is the random ID (life ID) of the group that this replica was started to join. It is used until the
+	// replica learns the ID from the group's configuration. See notice.Keeper.Expect.
 	expectedLife atomic.Uint64
-	// predecessors are the life IDs of the groups of the same name that were already deleted when the Host created this
-	// replica.
+	// predecessors identifies earlier groups of the same name, by their random IDs (life IDs). It lists those that had
+	// been deleted before the Host created this replica.
 	predecessors []uint64
 
-	firstVersionBy atomic.Int64 // the deadline of awaitFirstVersion
+	// firstVersionBy is when commands stop waiting for a new group to agree on its first application version.
+	firstVersionBy atomic.Int64
 
 	endOnce sync.Once
-	ending  chan struct{}   // closed when shutdown begins, to stop the goroutines
-	life    context.Context // canceled when ending is closed
-	cancel  context.CancelCauseFunc
-	fault   error         // why the member failed, or nil; set before ending is closed
-	done    chan struct{} // closed when every pending call is completed
-	closed  chan struct{} // closed when all goroutines have ended
+	ending  chan struct{} // closed when shutdown begins, to stop the goroutines
+	// life is canceled when the replica begins to shut down.
+	life   context.Context
+	cancel context.CancelCauseFunc
+	// fault is why the member failed, or nil. It is safe to read once the channel r.ending is closed.
+	fault  error
+	done   chan struct{} // closed when every pending call is completed
+	closed chan struct{} // closed when all goroutines have ended
 }
 
 // Owner returns Options.Owner.

@@ -16,13 +16,18 @@ type logged struct {
 	givenUp         string
 	acceptedUnknown raft.PeerID
 	relocated       []raft.Peer
-	refused         int                    // how many elements of core.Status.Refused were logged
-	noVote          map[raft.PeerID]uint64 // the voters without a vote, with their recorded incarnation at the time
-	awaited         []raft.PeerID          // the voters that the first election waits for
-	rolledBack      bool
+	// refused is how many of the rejected messages in core.Status.Refused have been logged.
+	refused int
+	// noVote holds the voters whose votes don't count because they have lost their log. The value is the ID of the
+	// voter's data directory (its incarnation) in the configuration at the time of the warning.
+	noVote map[raft.PeerID]uint64
+	// awaited lists the voters that were last logged as holding up the group's first election.
+	awaited    []raft.PeerID
+	rolledBack bool
 }
 
-// report logs what has changed between the views before and s. At startup, before is nil.
+// report logs the changes from the member's previous status to its new status s. At startup, the previous status is
+// nil.
 func (l *loop) report(before, s *View, refused []core.Refused) {
 	log := l.replica.log
 	for _, r := range refused[l.logged.refused:] {
@@ -39,8 +44,8 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 			"voter could win an election", "error", s.Blocked)
 	}
 	l.reportVotes(s)
-	// Wait for an election timeout before warning: voters start a moment apart, and a competing candidate may end the
-	// first round of pre-votes early.
+	// Warn about voters that hold up the group's first election only after an election timeout. A short delay is
+	// normal: voters start a moment apart, and a competing candidate may end the first round of pre-votes early.
 	overdue := s.leaderless != nil && s.at-s.leaderless.since >= s.electionTimeout
 	if overdue && len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
 		l.logged.awaited = s.Awaited
@@ -106,11 +111,13 @@ func (l *loop) reportVotes(s *View) {
 		}
 	}
 	for id, before := range l.logged.noVote {
-		if !hasLeader || slices.Contains(s.NoVote, id) { // without a leader, NoVote may be incomplete
+		// Skip a voter whose vote still does not count. Without a leader, skip all, because s.NoVote may be incomplete.
+		if !hasLeader || slices.Contains(s.NoVote, id) {
 			continue
 		}
 		delete(l.logged.noVote, id)
-		// A change of role also empties NoVote. Only a new incarnation proves that the vote counts again.
+		// The voter has regained its vote only if the configuration records a new ID for its data directory. Its
+		// absence from s.NoVote is no proof, because that list is also cleared when this member changes its role.
 		if now := s.Configuration.Incarnation(id); now != 0 && now != before {
 			log.Info("raft: the vote of a voter that had lost its log counts again", "member", id)
 		}

@@ -28,7 +28,8 @@ func (l *loop) reportCatchUpBlockers(now time.Duration, peers []core.PeerStatus)
 
 const blockerLogInterval = 10 * time.Minute
 
-// catchUpBlocker is a reason why a peer can't catch up, which was logged within the last blockerLogInterval.
+// catchUpBlocker records a recent warning about why a peer can't catch up, so that the warning is not repeated too
+// soon.
 type catchUpBlocker struct {
 	peer     raft.PeerID
 	cause    core.Hindrance

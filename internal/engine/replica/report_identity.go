@@ -8,8 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportIdentity logs new problems with the identity of peers: peers from another group of the same name, unknown peers
-// that were accepted as voters, and members whose address differs from the configuration.
+// reportIdentity logs new problems with the identity of peers. A peer may belong to another group of the same name. It
+// may have been accepted as a voter although the local configuration lacks it. Or its address may differ from the
+// configured one.
 func (l *loop) reportIdentity(c *core.Status) {
 	log, logged := l.replica.log, &l.logged
 	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }

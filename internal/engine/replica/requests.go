@@ -17,7 +17,8 @@ import (
 // adminCall is an admin request to this member's admin server, with the channel for its reply.
 type adminCall struct {
 	member.AdminRequest
-	reply chan member.AdminReply // capacity 1
+	// reply is buffered, so that the event loop can reply without blocking.
+	reply chan member.AdminReply
 }
 
 // AdminReplied implements member.AdminCaller. Only the first reply counts.
@@ -38,10 +39,12 @@ func (r *Replica) serveLocal(req member.AdminRequest) *adminCall {
 	return c
 }
 
-// withdraw tells the admin server that the caller has stopped waiting. The call still gets a reply with the outcome.
+// withdraw tells the member that the caller of an admin request, such as a membership change, has given up. The outcome
+// of the request is still sent to c.reply.
 func (r *Replica) withdraw(c *adminCall, cause error) {
 	w := member.AdminInput{Request: c.AdminRequest, Withdrawn: cause}
-	_ = r.inbox.admin(w) // an error means that the member is stopping, which replies to all calls
+	// Ignore the error. It means that the member is stopping, and shutdown answers all pending requests.
+	_ = r.inbox.admin(w)
 }
 
 // serveAdmin answers a request from another member.
@@ -75,11 +78,13 @@ func (l *loop) adminStarted(now time.Duration, t member.AdminTask) {
 	if t.Withdrawn != nil {
 		return
 	}
-	by := string(cmp.Or(t.Request.From, l.replica.opts.ID)) // this log line is the only record of who asked
+	// Log which member made the request, because that is recorded nowhere else.
+	by := string(cmp.Or(t.Request.From, l.replica.opts.ID))
 	if t.Request.Op == member.OpTransfer {
 		l.replica.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
 	} else if s := l.member.Status(); s.Changing != nil {
-		// Publish now: snapshot requests are authorized from the status, and a new voter may send one immediately.
+		// Publish the status now. A new voter may request a snapshot immediately, and is authorized only if the
+		// published status lists it.
 		l.publish(now)
 		l.replica.log.Info("raft: membership change started", "from", s.Configuration.String(),
 			"to", s.Changing.String(), "by", by)
@@ -91,7 +96,8 @@ func (l *loop) adminDecided(
 	now time.Duration, changes []core.Changed, transfers []core.Transferred,
 ) {
 	before := l.replica.view.Load()
-	l.publish(now) // the status must not be older than a result that the caller has
+	// Publish the status before replying, so that a caller who gets the result also sees it in the status.
+	l.publish(now)
 	for i := range changes {
 		c := &changes[i]
 		if c.Err != nil {
@@ -111,7 +117,7 @@ func (l *loop) adminDecided(
 	}
 }
 
-// withReasons adds to an ErrCatchUp the transport's errors for the new voters that could not be reached.
+// withReasons explains an ErrCatchUp by appending the connection error of each new voter that is unreachable.
 func withReasons(err error, s *View) error {
 	if !errors.Is(err, raft.ErrCatchUp) {
 		return err
@@ -141,14 +147,15 @@ func (r *Replica) Ask(
 	return member.AdminReply{To: reply.To}, r.Wrap(op, outcome, reply.Err)
 }
 
-// adminAnswer is the answer to a request that was sent to another member.
+// adminAnswer is the result of one attempt to forward an admin request to another member.
 type adminAnswer struct {
 	attempt uint64
 	reply   []byte
 	err     error
 }
 
-// runClient executes the steps of a [member.AdminClient] until the request has an outcome.
+// runClient sends an admin request to the leader, and waits for its outcome. A [member.AdminClient] decides where to
+// send it and when to retry, and runClient does the I/O.
 func (r *Replica) runClient(ctx context.Context, req member.AdminRequest) member.AdminReply {
 	req.ID = random()
 	var until time.Duration

@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ResetPeers forces the group's configuration to the voters of next. See node.Node.ResetPeers.
+// ResetPeers forcibly replaces the group's members with the voters of the given configuration. See
+// node.Node.ResetPeers.
 func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
 	s, err := r.viewAfterTurn(ctx)
 	if err != nil {
@@ -37,7 +38,7 @@ func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRu
 	return nil
 }
 
-// resetNow performs the forced recovery, and returns when the new configuration is durable.
+// resetNow replaces the group's voters without a quorum, and returns when the new configuration is durable.
 func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome, error) {
 	type answer struct {
 		outcome raft.Outcome
@@ -45,8 +46,8 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 	}
 	done := make(chan answer, 1)
 	reset := member.Reset{Voters: voters, Done: func(o raft.Outcome, err error) {
-		// If err is nil, this callback runs in a turn. Publish the status, so that it is not older than the result that
-		// the caller gets.
+		// On success this callback runs in the event loop. Publish the status before replying, so that the caller sees
+		// the new configuration in it.
 		if err == nil {
 			r.loop.publishDuringTurn()
 		}
@@ -63,7 +64,7 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 	}
 }
 
-// viewAfterTurn schedules a turn of the member, and returns a view from that turn or a later one.
+// viewAfterTurn makes the member's event loop run and publish its status, and returns that status or a newer one.
 func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
 	published := make(chan struct{})
 	err := r.inbox.accept(func(w *work) { w.viewers = append(w.viewers, published) })
@@ -73,7 +74,7 @@ func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
 	return r.View(), err
 }
 
-// answerViewers publishes the status for the waiting callers of viewAfterTurn, and wakes them.
+// answerViewers publishes a fresh status if any callers are waiting for one, and wakes them.
 func (l *loop) answerViewers(now time.Duration) {
 	if len(l.work.viewers) == 0 {
 		return
@@ -85,9 +86,9 @@ func (l *loop) answerViewers(now time.Duration) {
 	l.work.viewers = nil
 }
 
-// CheckNoLeader returns nil once no leader has been known for two election timeouts. It fails if a leader is still
-// known after three election timeouts. It waits that long because a leader that died just before the call is still
-// known for a while.
+// CheckNoLeader verifies that the group has no leader: this member must know none for two consecutive election
+// timeouts. A leader that died just before the call is still known for a while, so CheckNoLeader fails only if it sees
+// a leader after waiting for three election timeouts.
 func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	t := r.ElectionTimeout()
 	leader, err := r.awaitNoLeader(ctx, 3*t, 2*t)

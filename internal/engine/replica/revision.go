@@ -2,8 +2,8 @@ package replica
 
 import "github.com/jraft-go/jraft/internal/envelope"
 
-// revision returns the newest protocol revision that the member may use. The protocols of other Raft libraries can't
-// carry message envelopes, so they are limited to revision 0.
+// revision returns the newest version of the wire protocol that the member may use. A transport that speaks another
+// Raft library's protocol is limited to revision 0, because it can't carry the header fields of later revisions.
 func (o *Options) revision() envelope.Revision {
 	if o.foreign() != nil {
 		return envelope.Revision0

@@ -4,7 +4,8 @@ import "github.com/jraft-go/jraft/raft"
 
 // Package cluster calls the methods in this file for every request that it routes, so they take no lock.
 
-// Settled reports whether the member is a voter that has applied at least one entry, and has a valid state.
+// Settled reports whether the member is a voter that has applied at least one entry. It returns false for a witness,
+// and for a member whose state has diverged from the others.
 func (r *Replica) Settled() bool {
 	v := r.view.Load()
 	return !v.Removed && v.Configuration.IsVoter(r.opts.ID) && r.applied.Load() > 0 &&

@@ -9,11 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group with Options.FirstIndex starts like a group that was imported from a backup. In place of the backup, each
-// initial voter takes a snapshot of its empty state machine.
+// This file bootstraps a group whose log starts at Options.FirstIndex instead of 1. Each initial voter takes a snapshot
+// of its empty state machine, and starts its log after that snapshot, as if it had imported a backup.
 
-// beginAtFirstIndex replaces [Replica.loadLog] for an initial voter with Options.FirstIndex and no log. The snapshot is
-// written before the log, so after a crash it may already exist.
+// beginAtFirstIndex bootstraps a log that starts at Options.FirstIndex, with the same results as [Replica.loadLog]. It
+// first writes a snapshot of the empty state, unless an earlier attempt did that and then crashed.
 func (r *Replica) beginAtFirstIndex(
 	stored logmanager.Stored,
 ) (logmanager.Stored, *logmanager.Write, error) {

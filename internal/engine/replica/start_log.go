@@ -8,9 +8,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loadLog returns the stored state of the log, after initializing an empty log (see [logmanager.InitialWrite]). In a
-// shared log the initial write is deferred to the member's first turn, so that many groups share one sync. loadLog then
-// returns that write, and the state that the log will have after it.
+// loadLog returns the stored state of the log, and initializes the log if it is empty (see [logmanager.InitialWrite]).
+//
+// For a shared log, it returns the initial write instead of performing it, so that the event loop can batch the writes
+// of many groups into one fsync. The returned state already reflects that write.
 func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	stored, err := r.store.Load(r.opts.Group)
 	if err != nil {
@@ -22,8 +23,8 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	}
 	newest, snapshotted := r.snapshots.Newest()
 	if snapshotted && unused {
-		// The log is lost. Continuing from the snapshot would forget this member's vote, and the entries that it has
-		// acknowledged since the snapshot.
+		// A snapshot without a log means that the log was lost, so refuse to start. The member would have forgotten its
+		// vote, and the entries that it has acknowledged since the snapshot.
 		return stored, nil, r.lostLog(newest.Last)
 	}
 	var first raft.Configuration
@@ -64,8 +65,8 @@ func afterInitial(s logmanager.Stored, w *logmanager.Write) logmanager.Stored {
 	return s
 }
 
-// beginLog runs in place of the member's turn until the log's initial write is durable. It reports whether the write is
-// durable now.
+// beginLog queues the initial write of a new log on its first call, and reports whether that write is durable yet.
+// Until it is, the event loop calls beginLog instead of running the member.
 func (l *loop) beginLog() bool {
 	if l.initial.Seq != 0 {
 		l.slot.Write(*l.initial)
@@ -84,7 +85,8 @@ func (o *Options) newIncarnation() uint64 {
 	return max(1, random())
 }
 
-// checkIncarnation rejects a data directory whose vote would not count in a group with members of another Raft library.
+// checkIncarnation checks the ID n of the data directory. In a group with members of another Raft library, all
+// directories must have the same fixed ID. With any other ID, this member's vote would not count.
 func (o *Options) checkIncarnation(n uint64) error {
 	if f := o.foreign(); f != nil && n != message.ForeignIncarnation {
 		return fmt.Errorf("raft: %w: the data directory %s was created in a group without members of %s; this member has to "+

@@ -63,8 +63,8 @@ func endedBy(fault error) error {
 	return fmt.Errorf("%w: %w", raft.ErrFailed, apply.ForCallers(fault))
 }
 
-// CheckMember returns an error if this member can't serve commands or reads: because it is a witness, or with
-// [raft.ErrRemoved] because it was removed from its group and not added again. See node.Status.Removed.
+// CheckMember returns an error if this member can't serve commands or reads, because it is a witness or has been
+// removed from its group. A removed member gets [raft.ErrRemoved] until it is added again. See node.Status.Removed.
 func (r *Replica) CheckMember() error {
 	if !r.view.Load().Removed {
 		return r.CheckFull()
@@ -81,12 +81,13 @@ func (r *Replica) catch(where string) {
 	r.End(apply.Recovered("the "+where, p))
 }
 
-// Left implements engine.Member. It completes all pending calls before it waits for any goroutine, so that a hanging
-// disk or state machine does not block the callers.
+// Left implements engine.Member. It shuts the member down once the event loop has stopped running it. It completes all
+// pending calls before it waits for any goroutine, so that a hanging disk or state machine does not block the callers.
 func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
-	r.renewView() // publishEnd builds the final view from this view
+	// Bring the cached status up to date, because the member's final status is derived from it.
+	r.renewView()
 	r.published.Publish(&core.Readable{})
 	r.closeLinks()
 	cause := r.ended()
@@ -118,7 +119,8 @@ const closeFailed = "raft: closing the log or the snapshots failed; check the di
 // finish waits for all of the member's goroutines and writes. After that, the Host may start a new member of the group.
 func (r *Replica) finish() {
 	r.host.mode.detach(r)
-	_ = r.host.engine.AfterWrites(func() error { return nil }) // an error means that no more writes will happen
+	// Wait for the queued log writes. An error means that the writer has stopped, so there is nothing to wait for.
+	_ = r.host.engine.AfterWrites(func() error { return nil })
 	<-r.applier.Ended()
 	r.snapshotter.Wait()
 	r.verifier.running.Wait()
@@ -131,9 +133,10 @@ func (r *Replica) finish() {
 	r.host.release(r)
 }
 
-// drain fails the calls that were never passed to the member. The inbox must be closed.
+// drain fails the queued commands, reads and admin requests of a stopped member. The inbox must be closed.
 func (l *loop) drain(cause error) {
-	for _, w := range []*work{l.work, l.replica.inbox.take()} { // l.work is set only if a turn failed
+	// Besides the inbox, l.work may hold unprocessed input, if the event loop failed in the middle of an iteration.
+	for _, w := range []*work{l.work, l.replica.inbox.take()} {
 		if l.work = w; w != nil {
 			l.member.Refuse(cause, &w.Inputs)
 		}

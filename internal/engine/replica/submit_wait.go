@@ -27,7 +27,8 @@ func (r *Replica) SubmitWait(
 // submitQueue orders the blocked callers of SubmitWait. Only the first caller tries to get capacity, so that small
 // commands don't starve a large one.
 type submitQueue struct {
-	head  chan struct{} // holds a single token, which the channel hands to its receivers in order
+	// head is a first-come, first-served lock. The caller that has received its single token is first in the queue.
+	head  chan struct{}
 	freed chan struct{} // signals that pending commands have completed; its capacity is 1
 }
 
@@ -37,7 +38,8 @@ func newSubmitQueue() submitQueue {
 	return l
 }
 
-// notify wakes the first blocked caller. While nobody waits, the channel stays full, so notify takes no lock.
+// notify tells the first blocked caller of SubmitWait that capacity was freed. It is cheap while nobody waits, because
+// a non-blocking send to a full channel takes no lock.
 func (l *submitQueue) notify() {
 	select {
 	case l.freed <- struct{}{}:
@@ -45,12 +47,14 @@ func (l *submitQueue) notify() {
 	}
 }
 
-// awaitRoom is a blocking version of admit, for the first caller in the submitQueue.
+// awaitRoom waits until a command fits within the limits on pending commands, and then counts it as pending. Only the
+// first caller in the submitQueue may call it.
 func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	size := int64(raft.FrameHead + bytes)
 	err := r.admit(bytes)
 	for err == raft.ErrBusy {
-		// Check before calling admit: a failed admit releases what it took, which would wake this loop again.
+		// Check the limits before calling r.admit. A failed call rolls back its reservation, which signals freed
+		// capacity, and would make this loop spin.
 		held := r.pendingBytes.Load()
 		var again <-chan time.Time
 		switch {
@@ -73,8 +77,8 @@ func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	return err
 }
 
-// hostRoomPause is how often a blocked SubmitWait polls for capacity that other groups of the Host have freed. If they
-// signaled it instead, each of their commands would wake the blocked callers of all groups.
+// hostRoomPause is how often a blocked SubmitWait polls the memory budget that all groups of the Host share. With
+// notifications instead of polling, every completed command would wake the blocked callers of all groups.
 const hostRoomPause = 10 * time.Millisecond
 
 // receive receives from c. It returns an error if ctx ends or the member stops first.

@@ -8,19 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trier is the same as bridge.Trier: a state machine that can test a command in a trial run before the command is
-// proposed.
+// Trier is a state machine that can do a dry run (a trial) of a command before the command is proposed. It mirrors
+// bridge.Trier.
 type Trier interface {
-	// NeedsTrial reports whether cmd must be passed to Try.
+	// NeedsTrial reports whether cmd needs a dry run before it is proposed.
 	NeedsTrial(cmd []byte) bool
-	// Try returns the command to propose, or why nothing may be proposed.
+	// Try does a dry run of cmd on the local state. It returns the bytes to propose, or an error if cmd must be
+	// rejected.
 	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
-// tryAndAttempt proposes a command once, after its trial if the state machine asks for one.
+// tryAndAttempt proposes a command once, after a dry run on the local state if the state machine asks for one.
 //
-// The trial sees every command that was acknowledged before the call. An older state could refuse a valid command, or
-// pass a command that then panics on every member. A follower therefore begins with a linearizable read.
+// The dry run must see every command that was acknowledged before the call, so a follower first does a linearizable
+// read. A stale state could reject a valid command, or accept a command that then panics on every member.
 func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
 	trier := r.opts.Trier
 	if trier == nil || o.restore || !trier.NeedsTrial(cmd) {
@@ -43,13 +44,17 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 	return r.attempt(ctx, cmd, o)
 }
 
-// tryAsLeader is like [Replica.tryAndAttempt], but avoids the round trip of the linearizable read. A leader that has
-// committed an entry of its term knows every acknowledged command. The command is proposed with ExpectTerm, so it is
-// never committed if that leader has been deposed. The result done is false if the command was not appended, and the
-// caller must fall back to the read.
+// tryAsLeader is the leader's fast path for [Replica.tryAndAttempt]: it does the dry run and proposes the command,
+// without a linearizable read first.
+//
+// That is safe because a leader that has committed an entry in its term has every acknowledged command. In case it was
+// deposed without noticing, the proposal is valid only in that term.
+//
+// If the boolean result is false, nothing was appended, and the caller must take the slow path.
 func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions) (_ Result, done bool, _ error) {
 	v, committed := r.view.Load(), r.published.Committed()
-	// The first entry of a term is a configuration, so the latest configuration of a leader is of its own term.
+	// Require a leader that has committed an entry in its own term. Every leader begins its term by appending a
+	// configuration, so it is enough that the latest configuration is committed.
 	if v.Role != core.Leader || committed < v.Configuration.Index || o.ExpectTerm != 0 && o.ExpectTerm != v.Term {
 		return Result{}, false, nil
 	}
@@ -67,8 +72,8 @@ func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions)
 	return result, !termEnded, err
 }
 
-// try runs the trial of a command. The command counts as pending in the meantime, so that further callers fail with
-// ErrBusy if the state machine hangs.
+// try does a dry run of a command on the local state. The command counts as pending meanwhile, so that callers get
+// ErrBusy instead of piling up if the state machine hangs.
 func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	if err := r.admit(len(cmd)); err != nil {
 		return nil, err
@@ -77,8 +82,8 @@ func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return r.opts.Trier.Try(ctx, cmd, next, confirmed)
 }
 
-// checkMayWait returns an error if a command must not wait for a leader in the read that precedes its trial. In
-// particular, a member that does not lead rejects a command with NoForward.
+// checkMayWait returns an error if a command must fail immediately instead of waiting for a leader, for instance a
+// command with NoForward on a follower. Call it before the linearizable read for a dry run, which would wait.
 func (r *Replica) checkMayWait(o CommandOptions) error {
 	leader := r.leader.load().ID
 	if err := r.CheckMember(); err != nil || !o.NoForward || leader == r.opts.ID {

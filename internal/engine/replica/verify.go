@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Verify requests a comparison of the members' states at an index higher than after, and waits for the result. A
-// comparison advances with the heartbeats, so Verify polls at the heartbeat interval.
+// Verify makes the members compare digests of their states at some log index above the given one, and waits for the
+// result. It polls once per heartbeat interval, because the digests travel with the heartbeat replies.
 func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verification, error) {
 	r.verifier.update(r, func(v *member.Verifying) { v.After = max(v.After, after) })
 	tick := time.NewTicker(r.heartbeatInterval())
@@ -41,19 +41,22 @@ func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verificati
 	}
 }
 
-// maxDigests limits the states that a member has captured for digests: the current one, and one being canceled.
+// maxDigests limits how many state digests a member computes at once: the current one, and an older one that is being
+// canceled.
 const maxDigests = 2
 
 // verifier computes the digests of this member's state, each in a goroutine of its own.
 type verifier struct {
-	mu    sync.Mutex // serializes the updates of level
+	// mu serializes the copy-on-write updates of v.level. Readers need no lock.
+	mu    sync.Mutex
 	level atomic.Pointer[member.Verifying]
 
-	// compared is the index of the last comparison whose result is in the log. Comparisons up to that index are only
-	// being replayed, and need no digest.
+	// compared is the log index of the last consistency check whose result is already in the log. When the log is
+	// replayed, checks up to this index are skipped.
 	compared atomic.Uint64
 
-	cancel  context.CancelFunc // cancels the newest digest; only the applier uses it
+	// cancel aborts the latest computation of a state digest. Only the goroutine that applies entries uses it.
+	cancel  context.CancelFunc
 	pinned  atomic.Int32
 	running sync.WaitGroup
 }
@@ -74,7 +77,8 @@ func (v *verifier) update(r *Replica, change func(*member.Verifying)) {
 	r.inbox.poke()
 }
 
-// beginDigest starts computing the digest of the state at index at. The applier calls it; see [apply.Applier].Compare.
+// beginDigest starts computing a digest of the state machine at the given index, for comparison with the other members.
+// The goroutine that applies entries calls it; see [apply.Applier].Compare.
 func (r *Replica) beginDigest(at raft.Index, pin apply.PinDigest) {
 	v := &r.verifier
 	if v.cancel != nil {
@@ -122,7 +126,8 @@ func (r *Replica) endDigest(d message.Digest, err error) {
 	})
 }
 
-// reportMetadata logs a new version of the group, and changes to the set of members whose states have diverged.
+// reportMetadata logs when the group's application version rises, and when the set of members with diverged states
+// changes.
 func (r *Replica) reportMetadata(before *View, now *raft.Configuration) {
 	var old raft.Configuration
 	if before != nil {

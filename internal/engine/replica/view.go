@@ -8,22 +8,27 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// View is an immutable copy of a member's state at the end of one of its turns. Any goroutine may read it.
+// View is an immutable copy of a member's status, taken after an iteration of its event loop. Any goroutine may read
+// it.
 type View struct {
 	*core.Status
-	Seen   *core.Observations
-	Leader raft.Peer // has the address where the leader was last reached; zero if unknown
-	Fault  error     // why the replica has failed, or nil
+	Seen *core.Observations
+	// Leader is the current leader, with the address at which it was last reached. It is zero if no leader is known.
+	Leader raft.Peer
+	Fault  error // why the replica has failed, or nil
 
-	at              time.Duration // the time of the turn that the view describes
+	// at is the time of the event loop iteration whose result this View shows.
+	at              time.Duration
 	electionTimeout time.Duration
-	unreachable     []error     // the errors that Unreachable returns; nil if all peers answer
-	connected       []raft.Peer // the voters to which the transport tries to stay connected
-	leaderless      *leaderless // nil while a leader is known
+	// unreachable[i] is the transport's connection error for Peers[i]. The slice is nil if all peers answer.
+	unreachable []error
+	connected   []raft.Peer // the voters to which the transport tries to stay connected
+	// leaderless tracks the current period without a leader. It is nil while a leader is known.
+	leaderless *leaderless
 }
 
-// View returns the newest published view. Its role, leader, members and problems are current. For current indexes and
-// times, use [Replica.Status].
+// View returns the status that the member last published. The role, leader, membership and error conditions in it are
+// up to date, but indexes and times may lag. Use [Replica.Status] if you need those.
 func (r *Replica) View() *View { return r.view.Load() }
 
 // Unreachable returns why a stream to Peers[i] can't connect, if the transport knows.
@@ -55,7 +60,8 @@ func (v *View) CatchingUp() (ids []raft.PeerID) {
 	return ids
 }
 
-// Status is a View plus the values that can change between the member's turns. node.Status documents the fields.
+// Status combines the last published [View] with current values of the indexes, times and counters. node.Status
+// documents the fields.
 type Status struct {
 	View *View
 
@@ -63,7 +69,9 @@ type Status struct {
 
 	NoLeaderFor   time.Duration
 	LeaderContact time.Time
-	LastHeard     []time.Duration // parallel to View.Peers; if nil, the values in View.Peers are current
+	// LastHeard[i] is the time since the last contact with View.Peers[i]. If the slice is nil, use the values in
+	// View.Peers.
+	LastHeard []time.Duration
 
 	PendingBytes       int64
 	PendingReads       int
@@ -77,7 +85,7 @@ type Status struct {
 // Status returns what the replica knows about itself and its group.
 func (r *Replica) Status() Status { return r.statusAt(r.currentView()) }
 
-// statusAt combines a view with the current values of the indexes and counters.
+// statusAt builds a Status from the published copy v, and the current values of the indexes and counters.
 func (r *Replica) statusAt(v *View) Status {
 	now := r.now()
 	s := Status{
@@ -103,8 +111,8 @@ func (r *Replica) statusAt(v *View) Status {
 	return s
 }
 
-// updateContacts fills in the times of last contact from the Host heartbeats, because a quiescent member does not
-// update them itself.
+// updateContacts sets the times in s at which the leader and the peers were last heard from. An idle group stops its
+// own heartbeats, so the times come from the heartbeats between the members' processes.
 func (r *Replica) updateContacts(now time.Duration, s *Status) {
 	if r.links == nil {
 		return

@@ -8,34 +8,43 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// Building a View costs more than applying a command. So a member of a shared Host publishes a view only when its
-// [core.Summary] changes or is not stable. Only then can there be an event or something to log. After any other turn
-// the member marks the view as outdated, and the next reader builds a new one.
+// Building a View, the published copy of a member's status, costs more than applying a command. So a Host of many
+// groups builds Views lazily: the event loop only marks the View as outdated, and the next caller that needs it builds
+// a new one.
+//
+// The event loop still builds the View itself whenever an event or a log line may be due. That is the case when the
+// [core.Summary] has changed, or its Stable field is false.
 
-// memberLock lets a reader inspect the member between two turns. A reader may wait for a turn, which never blocks. A
-// turn never waits for a reader: the turn is skipped, and the shard continues with the other members.
+// memberLock lets another goroutine read the member's state while the event loop is not running the member. A reader
+// may have to wait, but only briefly, because the event loop never blocks. If the event loop finds the lock taken, it
+// skips this member and continues with the others.
 type memberLock struct {
-	mu          sync.Mutex
-	turnSkipped atomic.Bool // a turn found mu locked, so the reader must wake the member
-	outdated    atomic.Bool // the member has had a turn since its view was built; changed under mu
+	mu sync.Mutex
+	// turnSkipped is set if the event loop skipped the member because mu was locked. The holder of mu must wake the
+	// member after unlocking.
+	turnSkipped atomic.Bool
+	// outdated is set if the member has run since its published status was built. It is changed only under mu.
+	outdated atomic.Bool
 }
 
-// beginTurn tries to lock the member for a turn. If that fails, the reader that holds the lock wakes the member again.
+// beginTurn tries to lock the member for the event loop, without blocking. If it fails, the goroutine that holds the
+// lock wakes the member after unlocking.
 func (k *memberLock) beginTurn() bool {
 	if k.mu.TryLock() {
 		return true
 	}
 	k.turnSkipped.Store(true)
-	return k.mu.TryLock() // the reader may have unlocked before it could see the flag
+	// Try once more. The holder may have unlocked before turnSkipped was set, and then would not wake the member.
+	return k.mu.TryLock()
 }
 
 func (k *memberLock) endTurn() { k.mu.Unlock() }
 
-// maxViewAge is the age up to which a reader accepts an outdated view. It bounds the cost of a caller that asks for the
-// status with every request.
+// maxViewAge is how long an outdated copy of the member's status may still be served. It bounds the cost of rebuilding
+// the copy for an application that asks for the status with every request.
 const maxViewAge = time.Millisecond
 
-// currentView returns a view that reflects the member's last turn, or is younger than maxViewAge.
+// currentView returns a copy of the member's status that is either up to date, or less than maxViewAge old.
 func (r *Replica) currentView() *View {
 	if r.lock.outdated.Load() && r.now()-r.View().at >= maxViewAge {
 		r.renewView()
@@ -43,7 +52,7 @@ func (r *Replica) currentView() *View {
 	return r.View()
 }
 
-// renewView rebuilds the view if it is outdated.
+// renewView rebuilds the published copy of the member's status if it is outdated.
 func (r *Replica) renewView() {
 	k := &r.lock
 	k.mu.Lock()
@@ -55,34 +64,38 @@ func (r *Replica) renewView() {
 	}()
 	defer r.catch("status")
 	if k.outdated.Load() {
-		defer k.outdated.Store(false) // clear the flag last, or another reader would accept the old view
+		// Clear the flag only after the new status is stored. Otherwise another goroutine could take the old status for
+		// current.
+		defer k.outdated.Store(false)
 		r.loop.publishBetweenTurns()
 	}
 }
 
-// publisher is the interface through which a Replica calls its loop.
+// publisher is the interface through which a Replica asks its event loop to publish the status.
 //
-// No field or method of Replica or Host names the type loop, for the sake of compile times. The compiler instantiates
-// every generic type that it reaches from an imported type, so each importer of package node would compile
-// [member.Member] again.
+// It exists to keep compile times down. If a field or method of Replica or Host named the concrete type *loop, the
+// compiler would instantiate the generic [member.Member] again in every package that imports package node.
 type publisher interface {
-	// publishDuringTurn publishes the status at once. Only the member's turn may call it.
+	// publishDuringTurn publishes the member's status at once. It may be called only from the event loop.
 	publishDuringTurn()
-	// publishBetweenTurns stores a view of the last turn. The caller holds the memberLock.
+	// publishBetweenTurns rebuilds the member's published status from outside the event loop. The caller must hold the
+	// memberLock.
 	publishBetweenTurns()
 }
 
 func (l *loop) publishDuringTurn() { l.publish(l.turnAt) }
 
 func (l *loop) publishBetweenTurns() {
-	if l.work == nil { // otherwise a turn has failed halfway, and the member's state is unreliable
+	// A non-nil l.work means that the event loop failed in the middle of an iteration. The member's state is then
+	// unreliable, and must not be published.
+	if l.work == nil {
 		l.replica.view.Store(l.newView(l.turnAt))
 		l.replica.host.markDirty()
 	}
 }
 
-// refreshStatus runs at the end of a turn. It marks the view as outdated, publishes a new view, or schedules that. It
-// returns the scheduled time, or shard.Never.
+// refreshStatus decides, after each iteration of the event loop, when to publish the member's status: now, later, or
+// only when somebody asks for it. It returns the time at which it must be called again, or shard.Never.
 func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	r := l.replica
 	l.checkClocks(now)
@@ -97,8 +110,8 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 			}
 			return shard.Never
 		}
-		// Publish now. The view may be arbitrarily old, and a reader that rebuilt it would not emit the events for this
-		// change.
+		// Bypass the rate limit if the published status is marked as outdated. It may be arbitrarily old, and if
+		// another goroutine rebuilt it first, the events for this change would never be emitted.
 		if outdated {
 			l.publish(now)
 			return shard.Never
@@ -107,7 +120,8 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	return l.publishWhenDue(now)
 }
 
-// publishWhenDue publishes the status if the rate limit allows it. Otherwise it returns the time to try again.
+// publishWhenDue publishes the member's status, unless the rate limit on status updates forbids it. In that case it
+// returns the time to try again.
 func (l *loop) publishWhenDue(now time.Duration) time.Duration {
 	if l.nextPublishAt <= l.publishedAt {
 		l.nextPublishAt = max(l.replica.host.reservePublication(now), l.publishedAt+publishInterval)

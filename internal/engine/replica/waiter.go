@@ -14,17 +14,19 @@ import (
 type waiter struct {
 	call
 	replica *Replica
-	command []byte        // a copy of the command; may be dropped once the core has made its own
+	// command is a copy of the caller's command. It is needed only until the Raft core has copied it into a log entry.
+	command []byte
 	since   time.Duration // when the command was proposed to the core
 	size    int64         // the command's share of Replica.pendingBytes, or 0 if it was not admitted
 	options CommandOptions
-	done    Callback // the callback of Submit, or nil if a caller of Apply waits on call
+	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
+	done Callback
 
 	result Result
 	err    error
 }
 
-// maxKeptCommand is the largest command buffer that a waiter keeps for its next use.
+// maxKeptCommand is the capacity of the largest command buffer that is pooled for reuse.
 const maxKeptCommand = 16 << 10
 
 // newWaiter returns a waiter with a copy of the command.
@@ -61,7 +63,8 @@ func (w *waiter) dropLarge() {
 func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	data := w.command
 	w.since = now
-	w.dropLarge() // the core makes a copy
+	// Don't keep a large buffer alive while the command is pending. The Raft core copies the data.
+	w.dropLarge()
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
 		Version:    w.options.Version,
@@ -92,8 +95,8 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 // Refused implements member.Command.
 func (w *waiter) Refused(o raft.Outcome, cause error) { w.replica.refuse(w, o, cause) }
 
-// outcome adjusts the outcome of a failed command. For a command of a session, a committed entry does not prove that
-// the command took effect, because the session may have expired first.
+// outcome returns the outcome to report for a failed command. For a command in a client session, it may downgrade
+// Committed to Unknown: if the session had expired, the entry was committed but had no effect.
 func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
 	if w.options.Session != nil && o == raft.Committed && !errors.Is(cause, apply.ErrNoResult) {
 		return raft.Unknown
@@ -101,8 +104,8 @@ func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
 	return o
 }
 
-// refuse completes w with an error. It may be called from any goroutine except the applier's. A Submit callback is
-// called in a separate goroutine, because user code must not delay the loop.
+// refuse fails the command w. Any goroutine may call it, except the one that applies entries. If the command has a
+// Submit callback, the callback runs in a separate goroutine, because user code must not delay the event loop.
 func (r *Replica) refuse(w *waiter, outcome raft.Outcome, cause error) {
 	err := r.Wrap("apply", w.outcome(outcome, cause), cause)
 	if w.done != nil {
