@@ -38,14 +38,18 @@ func (b *Batch[M]) Take(from *Batch[M]) {
 	from.Reset()
 }
 
-// Admitter is a shared store that can filter out invalid writes, which would otherwise make it fail for all groups.
+// Admitter is a log store for many groups that can remove invalid writes from a batch. Without that step, one group's
+// invalid write would fail the store for all groups.
 type Admitter interface {
 	Admit(batch []logmanager.Write, refuse func(*logmanager.Write, error)) []logmanager.Write
 }
 
-// Admit removes the writes that the store rejects, and calls refused for their members, which must stop.
+// Admit removes the writes that the store rejects from the batch. It reports each affected member to the callback, and
+// that member must stop.
 func (b *Batch[M]) Admit(s Admitter, refused func(M, error)) {
-	var members map[raft.GroupID]M // built at the first rejection, before the store has moved any write
+	// Removing writes from b.Writes breaks their pairing with b.Members. So at the first rejection, before anything is
+	// removed, this map saves the member of each group.
+	var members map[raft.GroupID]M
 	admitted := s.Admit(b.Writes, func(w *logmanager.Write, err error) {
 		if members == nil {
 			members = map[raft.GroupID]M{}

@@ -2,10 +2,11 @@ package shard
 
 import "time"
 
-// deadlines is a min-heap of the seats that have a deadline.
+// deadlines is a min-heap of members, ordered by when each must next run.
 type deadlines[M Member] []timed[M]
 
-// timed is an element of the heap. It has a copy of the seat's deadline, so that a comparison causes no cache miss.
+// timed is an element of the deadline heap. It has a copy of the member's deadline, so that a comparison causes no
+// cache miss.
 type timed[M Member] struct {
 	deadline time.Duration
 	seat     *Seat[M]

@@ -7,7 +7,7 @@ type Addresses interface {
 	Address(id raft.PeerID) (addr string, known bool)
 }
 
-// outbox groups the messages of a turn by destination address, and preserves their order.
+// outbox groups the outgoing messages of one event loop iteration by destination address, and preserves their order.
 type outbox struct {
 	byAddr map[string]*route
 	used   []*route // the routes that have messages, in the order of their first message
@@ -18,7 +18,7 @@ type route struct {
 	msgs []raft.Message
 }
 
-// maxRoutes limits the number of addresses whose buffers are kept from one turn to the next.
+// maxRoutes limits the number of destination addresses whose message buffers are kept for reuse.
 const maxRoutes = 1024
 
 func (b *outbox) add(msgs []raft.Message, peers Addresses) {
@@ -49,7 +49,8 @@ func (b *outbox) route(addr string) *route {
 
 func (b *outbox) take(send func(addr string, msgs []raft.Message)) {
 	used := b.used
-	b.used = used[:0] // reset first, so that a send that panics is not repeated
+	// Clear the list of destinations before sending, so that a send that panics is not repeated by the next call.
+	b.used = used[:0]
 	for _, r := range used {
 		send(r.addr, r.msgs)
 		clear(r.msgs)

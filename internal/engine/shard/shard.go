@@ -21,27 +21,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Never is the deadline of a member or shard that needs no turn until it is woken.
+// Never is the deadline of a member or shard that has no timeout pending, and runs only when it is woken.
 const Never time.Duration = math.MaxInt64
 
-// maxTurn limits the number of members that run in one turn. It bounds how long the first member's messages wait.
+// maxTurn limits how many members run in one iteration of the event loop. Messages are sent only at the end of an
+// iteration, so this bounds their delay.
 const maxTurn = 256
 
-// Member is a member of one group, with its inputs.
+// Member is a member of a Raft group that a [Shard] can schedule. It keeps its own queue of inputs.
 type Member interface {
-	// Turn processes the member's inputs and timeouts, dispatches its output, and returns its next deadline. out is
-	// scratch space that all members share. The member must read the clock itself, after it has taken its inputs,
-	// because the lease promise in reply to a heartbeat must not start before that heartbeat was sent.
+	// Turn processes the member's inputs and timeouts, dispatches its output, and returns its next deadline. The
+	// argument is scratch space that all members share.
+	//
+	// The member must read the clock itself, after it has taken its inputs. Otherwise a follower could time a leader
+	// lease from a moment before the leader sent the heartbeat that requested it.
 	Turn(out *core.Output) (deadline time.Duration, err error)
 	// Left is called when the member was removed from the shard, because Turn returned err or panicked.
 	Left(err error)
 }
 
-// Shard is a set of members. The zero value is empty.
+// Shard schedules a set of members on one event loop. The zero value has no members.
 type Shard[M Member] struct {
 	first, last *Seat[M] // the queue of members that are ready to run
-	ready       int      // the length of that queue
-	deadlines   deadlines[M]
+	// ready is the number of members that are queued to run.
+	ready     int
+	deadlines deadlines[M]
 
 	out    core.Output
 	writes Batch[M]
@@ -50,25 +54,30 @@ type Shard[M Member] struct {
 
 // Seat is a member's handle to its shard, and holds its scheduling state.
 type Seat[M Member] struct {
-	shard  *Shard[M] // nil once the member has left
+	// shard is nil once the member has been removed from its shard.
+	shard  *Shard[M]
 	member M
 
-	queued bool          // the seat is in the ready queue
-	since  time.Duration // when the seat became ready
-	next   *Seat[M]
+	// queued is true while the member is in the shard's run queue.
+	queued bool
+	// since is when the member became ready to run.
+	since time.Duration
+	next  *Seat[M]
 
 	deadline time.Duration
-	position int // the seat's index in Shard.deadlines, unless deadline is Never
+	// position is the member's index in the heap Shard.deadlines. It is invalid while the member has no deadline.
+	position int
 
-	// Footprint lists the memory to prefetch before the member's turn. The member may change it during its turn.
+	// Footprint lists the memory to prefetch into the CPU cache before the member runs. The member may change it from
+	// its Turn method.
 	Footprint prefetch.List
 }
 
-// Add returns a seat for a new member, which gets no turn before it is woken. Add does not modify the shard, so any
-// goroutine may call it.
+// Add returns the scheduling handle for a new member, which does not run until it is woken. Add does not modify the
+// shard, so any goroutine may call it.
 func (s *Shard[M]) Add(m M) *Seat[M] { return &Seat[M]{shard: s, member: m, deadline: Never} }
 
-// Wake queues the member for a turn, unless it is already queued or has left. since is when its input arrived.
+// Wake queues the member to run, unless it is already queued or was removed. The argument is when its input arrived.
 func (t *Seat[M]) Wake(since time.Duration) {
 	s := t.shard
 	if s == nil || t.queued {
@@ -90,14 +99,14 @@ func (t *Seat[M]) Leave() {
 	t.shard = nil
 }
 
-// Write adds a write to the batch, during the member's turn.
+// Write adds a log write to the shard's current batch. Call it only from the member's Turn method.
 func (t *Seat[M]) Write(w logmanager.Write) { t.shard.writes.Add(t.member, w) }
 
-// Send queues messages by destination, during the member's turn. Messages to a peer without a known address are
-// dropped.
+// Send queues messages by destination, and drops those to a peer without a known address. Call it only from the
+// member's Turn method.
 func (t *Seat[M]) Send(msgs []raft.Message, peers Addresses) { t.shard.outbox.add(msgs, peers) }
 
-// Deadline returns when the next turn is due. That is in the past while members are ready.
+// Deadline returns when [Shard.Turn] must next be called. The time is in the past while members are waiting to run.
 func (s *Shard[M]) Deadline() time.Duration {
 	switch {
 	case s.first != nil:
@@ -153,7 +162,8 @@ func (s *Shard[M]) serve(m M) (deadline time.Duration, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = apply.Recovered("the loop", r)
-			s.out = core.Output{} // the failed member may still refer to the old buffers
+			// Replace the shared output buffers, because the member that panicked may still refer to them.
+			s.out = core.Output{}
 		}
 	}()
 	return m.Turn(&s.out)

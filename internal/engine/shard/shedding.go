@@ -12,7 +12,8 @@ const (
 	// maxShedding limits how many groups are asked to compact at once. On a nearly full disk, thousands of groups may
 	// need to compact.
 	maxShedding = 4
-	// shedPatience limits how long a group counts towards maxShedding, because the group's state machine may be stuck.
+	// shedPatience is how long a group counts against the limit on concurrent compactions. The timeout keeps a stuck
+	// state machine from blocking other groups.
 	shedPatience = time.Second
 	// shedRetry is the time after which a group that has not finished compacting is asked again.
 	shedRetry = time.Minute
@@ -30,7 +31,8 @@ type Shedding struct {
 
 type request struct{ at, again time.Duration }
 
-// Ask calls ask for the first few of the groups that were not asked recently. ask reports whether the group is running.
+// Ask requests a log compaction from the first few groups, skipping those that were asked recently. The callback
+// delivers the request, and returns false if the group is not running.
 func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.GroupID) bool) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool {
 		return now >= s.asked[g].at+shedPatience
@@ -53,9 +55,9 @@ func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.G
 	maps.DeleteFunc(s.asked, func(_ raft.GroupID, r request) bool { return now >= r.again })
 }
 
-// Done records that a group has compacted as much as it could. The log may keep asking the group to compact, for
-// example while a follower needs the group's entries. So Done delays the next request by four times the duration of
-// this one, and the group spends at most a fifth of its time on snapshots.
+// Done records that a group has finished a requested compaction. The group is then not asked again for four times as
+// long as the compaction took, so it spends at most a fifth of its time on snapshots. Without that pause, a group that
+// can't free enough, for example because a follower still needs its entries, would be asked continuously.
 func (s *Shedding) Done(now time.Duration, group raft.GroupID) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool { return g == group })
 	if r, ok := s.asked[group]; ok {
