@@ -10,15 +10,16 @@ import (
 // never is the deadline of a task that has nothing scheduled.
 const never time.Duration = math.MaxInt64
 
-// alarms wakes the tasks of all members at their deadlines, using a single timer.
+// alarms starts the background snapshot tasks of all members at their scheduled times, using a single timer.
 type alarms struct {
 	mu    sync.Mutex
 	tasks taskHeap
-	timer *time.Timer // created on first use
+	// timer fires at the earliest deadline of any task. It is created on first use.
+	timer *time.Timer
 }
 
-// set schedules t to be woken after the given duration, replacing its previous deadline. If after is never, set only
-// removes t.
+// set schedules t to run after the given delay, replacing its previous deadline. The special delay "never" only cancels
+// the deadline.
 func (a *alarms) set(t *task, after time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -21,7 +21,8 @@ func (s *Snapshotter) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMet
 			return meta, nil
 		}
 		s.replaceDamaged()
-		// Retry after ErrGone if a newer snapshot has replaced this one. Nothing was written to w in that case.
+		// Retry only if the snapshot is gone because a newer one has replaced it. Nothing has been written to w in that
+		// case.
 		if newest, _ := s.o.Store.Newest(); !errors.Is(err, snapshot.ErrGone) ||
 			newest.Last.Index <= meta.Last.Index {
 			return raft.SnapshotMeta{}, err

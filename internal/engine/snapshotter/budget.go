@@ -7,41 +7,46 @@ import (
 	"time"
 )
 
-// budget is a semaphore that limits how many members do one kind of snapshot work at a time. A member that waits for
-// its state machine or for a peer keeps its slot only for a limited time, so that it can't block other members. To
-// continue after that, it must acquire a slot again.
+// budget is a semaphore that limits how many members do one kind of snapshot work at a time. While a member waits for
+// its state machine or for a peer, its slot can expire, so that it can't block other members. A member whose slot has
+// expired must acquire a new one to continue.
 type budget struct {
-	mu       sync.Mutex
-	free     int
-	reserved int // this many of the free slots are kept for urgent work
-	// urgent and routine are the queues of waiting claims, oldest first. Each member has at most one claim.
+	mu   sync.Mutex
+	free int
+	// reserved is how many of the semaphore's free slots only high-priority requests may take.
+	reserved int
+	// These are the high-priority and normal queues of members that wait for the semaphore, oldest first. Their
+	// elements have the type *claim, and each member has at most one.
 	urgent, routine list.List
 }
 
-// congested reports whether urgent work waits for a slot.
+// congested reports whether a high-priority request is waiting for the semaphore.
 func (b *budget) congested() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.urgent.Len() > 0
 }
 
-// claim is one member's request for a slot of a budget. The budget's lock guards it. Only one goroutine at a time may
-// call hold and release.
+// claim is one member's handle to a semaphore that limits concurrent snapshot work. budget.mu guards its fields. Only
+// one goroutine at a time may acquire and release the semaphore through it.
 type claim struct {
-	budget  *budget
-	held    bool
-	urgent  bool
-	queued  *list.Element // the claim's element in a queue, or nil if it is not waiting
-	granted chan struct{} // closed when the waiting claim gets a slot
-	expiry  *time.Timer   // takes the slot away when it fires; nil if the slot does not expire
+	budget *budget
+	held   bool
+	urgent bool
+	// queued is this request's element in the semaphore's wait queue, or nil if it is not waiting.
+	queued *list.Element
+	// granted is closed when the waiting request acquires the semaphore.
+	granted chan struct{}
+	// expiry releases the semaphore when the holder's time is up. It is nil if there is no time limit.
+	expiry *time.Timer
 }
 
-// untilReleased makes hold keep a slot without a time limit. It is for work that waits only for the disk, which all
-// members share anyway.
+// untilReleased tells claim.hold to acquire the semaphore without a time limit. It is for work that waits only for the
+// disk, because a slow disk would delay the other members anyway.
 const untilReleased = 0
 
-// hold acquires a slot, unless the claim already has one, and keeps it for at most d from now. The caller must
-// eventually call release, even after an error.
+// hold acquires the semaphore, unless c already holds it. The semaphore is released automatically after d. The caller
+// must still call c.release eventually, even after an error.
 func (c *claim) hold(ctx context.Context, d time.Duration) error {
 	if granted := c.request(); granted != nil {
 		select {
@@ -56,7 +61,7 @@ func (c *claim) hold(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// request queues the claim if necessary. It returns a channel to wait on, or nil if the claim has a slot.
+// request starts to acquire the semaphore. It returns a channel to wait on, or nil if c already holds the semaphore.
 func (c *claim) request() <-chan struct{} {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
@@ -77,13 +82,15 @@ func (c *claim) expireAfter(d time.Duration) {
 		defer c.budget.mu.Unlock()
 		if c.expiry == timer {
 			c.leave()
-			c.urgent = true // work that has begun holds memory, so it should resume first
+			// Give the member priority when it acquires the semaphore again, because its half-finished work uses
+			// memory.
+			c.urgent = true
 		}
 	})
 	c.expiry = timer
 }
 
-// hurry gives the member's current or next work priority over routine work.
+// hurry gives high priority to the member's waiting request for the semaphore, or else to its next request.
 func (c *claim) hurry() {
 	b := c.budget
 	b.mu.Lock()
@@ -95,7 +102,7 @@ func (c *claim) hurry() {
 	b.grant()
 }
 
-// release gives up the slot, and resets the claim's priority.
+// release releases the semaphore, and resets c to normal priority.
 func (c *claim) release() {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
@@ -103,7 +110,7 @@ func (c *claim) release() {
 	c.urgent = false
 }
 
-// leave gives up the slot, or the position in the queue. This and the following methods require the budget's lock.
+// leave releases the semaphore, or stops waiting for it. This method and those below it require budget.mu.
 func (c *claim) leave() {
 	c.stopExpiry()
 	if c.queued != nil {
@@ -131,7 +138,7 @@ func (c *claim) queue() *list.List {
 	return &c.budget.routine
 }
 
-// grant assigns the free slots to waiting claims, urgent ones first.
+// grant hands the semaphore's free slots to waiting requests, those with high priority first.
 func (b *budget) grant() {
 	b.grantFrom(&b.urgent, 0)
 	b.grantFrom(&b.routine, b.reserved)

@@ -19,17 +19,19 @@ import (
 // restoreChunkBytes is the size of the chunks in which a backup is sent through the log.
 const restoreChunkBytes = 512 << 10
 
-// slowPadding is the number of padding entries above which padding the log takes more than a few seconds.
+// slowPadding is the threshold for warning about a slow restore. Before a backup is restored, the log is padded with
+// no-op entries up to the backup's index. Appending more than this many takes more than a few seconds.
 const slowPadding = 1_000_000
 
-// Propose proposes an entry of a restore, without blocking. It calls done once, with the entry's
-// index and result, or a [*raft.Error].
+// Propose proposes one of the log entries that replicate a backup, without blocking. It calls the callback once, with
+// the entry's index and result, or with a [*raft.Error].
 type Propose func(data []byte, done func(at raft.Index, result any, err error))
 
-// Restore replaces the state of the whole group with the backup in r. It first verifies the backup and restores it as a
-// trial, so that a damaged or unreadable backup changes nothing. Then it sends the backup through the log in chunks.
+// Restore replaces the state of the whole group with the backup in r. It first verifies the backup and test-restores it
+// on this member, so that a damaged or unreadable backup changes nothing. Then it replicates the backup through the log
+// in chunks.
 //
-// An error comes with the outcome: with [raft.NotAppended] all members keep their state.
+// If it fails with the outcome [raft.NotAppended], all members have kept their state.
 func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Outcome, err error) {
 	chunk := min(restoreChunkBytes, s.o.MaxCommandBytes-message.RestoreHead)
 	if chunk <= 0 {
@@ -76,8 +78,9 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	return raft.Committed, nil
 }
 
-// abandon proposes an entry that makes members discard the chunks that they have staged for a restore. If the proposal
-// is lost, the next member that wants to take a snapshot repeats it; see [member.SaveSchedule.End].
+// abandon proposes an entry that aborts the restore of a backup, so that members discard the chunks received so far.
+// The proposal may be lost. An unfinished restore blocks snapshots, so the next member that needs one then proposes the
+// abort again; see [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
 	end := message.RestoreChunk{ID: id, Abandon: true}
 	s.o.Propose(end.Encode(), func(raft.Index, any, error) {})
@@ -108,8 +111,8 @@ func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	return nil
 }
 
-// receiver is a [snapshot.Staged] that rejects a wrong file as soon as it has read the header. Only a store knows the
-// format of its backups.
+// receiver is an optional interface of a [snapshot.Staged]. It lets the snapshot store, which alone knows the backup
+// format, reject an invalid file after reading only its header.
 type receiver interface {
 	Receive(r io.Reader) (int64, error)
 }
@@ -128,13 +131,16 @@ type chunkOutcome struct {
 	err    error
 }
 
-// run executes the steps of a [member.Restore].
+// run replicates a backup through the log, and waits for the outcome. The [member.Restore] decides which entries to
+// propose and retry.
 func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, error) {
 	now, life := b.snapshotter.o.Now, b.snapshotter.life
 	outcomes := make(chan chunkOutcome, member.RestoreWindow+member.PaddingWindow)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var refused error // the latest error of a chunk, which may explain why the caller times out
+	// refused is the latest error from proposing a chunk of the backup. It is added to a timeout error as a likely
+	// cause.
+	var refused error
 	for {
 		for {
 			p, ok := r.Next(now())
@@ -154,7 +160,8 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 		select {
 		case o := <-outcomes:
 			if e, ok := errors.AsType[*raft.Error](o.err); ok {
-				refused = e.Err // only the cause, because the chunk's outcome is not that of the restore
+				// Keep only the cause. The outcome in e describes this one chunk, and not the whole restore.
+				refused = e.Err
 			}
 			r.Settled(now(), o.number, o.at, o.result, o.err)
 		case <-timer.C:
@@ -172,8 +179,8 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 
 func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome) error {
 	p.Chunk.Data = b.buffer[:p.Length]
-	// The entries of a trial restore have no data. For them this reads nothing, and so can't race with the trial, which
-	// may be reading the backup.
+	// This read can't race with the local test restore, which also reads the backup. The entries that trigger that test
+	// have length 0, so nothing is read for them.
 	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
 	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)

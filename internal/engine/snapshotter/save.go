@@ -25,8 +25,8 @@ type saver struct {
 	schedule *member.SaveSchedule
 	attempt  *attempt      // the requested or running attempt, if any
 	wakeAt   time.Duration // when the task is next scheduled to run
-	// failure is the error of the last attempt. failedAt is the time of the first of the consecutive failures, and
-	// failsFor is the time from then until the last attempt.
+	// failure is the error of the last attempt to take a snapshot. Attempts have been failing since failedAt, and the
+	// last of them came failsFor later.
 	failure            error
 	failedAt, failsFor time.Duration
 }
@@ -43,8 +43,8 @@ func newSaver(o *Options, from raft.SnapshotMeta) saver {
 	return saver{now: o.Now, schedule: s}
 }
 
-// Applied reports the last index that was applied, and the total size of the entries applied since startup. The applier
-// calls it.
+// Applied tells the snapshotter the last applied index, and the total size of the entries applied since startup. That
+// may trigger a snapshot. The goroutine that applies entries calls it.
 func (s *Snapshotter) Applied(applied raft.Index, bytes int64) {
 	v := &s.saver
 	v.mu.Lock()
@@ -65,7 +65,8 @@ func (s *Snapshotter) Save() {
 	s.saver.hurry()
 }
 
-// Offer schedules a full snapshot for another member to install.
+// Offer schedules a snapshot for another member to install. It includes the state machine's data, and not only
+// metadata.
 func (s *Snapshotter) Offer() {
 	s.saver.mu.Lock()
 	s.saver.schedule.Offer()
@@ -111,20 +112,21 @@ func (s *Snapshotter) replaceDamaged() {
 	}
 }
 
-// covered records that a snapshot is durable, see [member.SaveSchedule.Covered].
+// covered tells the snapshot schedule that a new snapshot is durable. See [member.SaveSchedule.Covered].
 func (v *saver) covered(newest raft.SnapshotMeta, bytes int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.schedule.Covered(v.now(), newest, bytes)
 }
 
-// hurry wakes the saver with priority over the routine snapshots of other members.
+// hurry wakes this member's snapshot task, and gives it priority over the routine snapshots of other members.
 func (v *saver) hurry() {
 	v.slot.hurry()
 	v.wakeUp()
 }
 
-// join requests a snapshot, or joins the attempt that is requested or in progress.
+// join requests a snapshot, and returns a handle to wait on. If a snapshot is already requested or in progress, it
+// returns the handle for that one.
 func (v *saver) join(withState bool) *attempt {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -161,7 +163,7 @@ func (v *saver) begin(
 	return false, false, v.wakeAt - now
 }
 
-// settle completes the attempt. The caller holds the lock.
+// settle passes the result of a snapshot to the callers that wait for it. The caller must hold v.mu.
 func (v *saver) settle(meta raft.SnapshotMeta, err error) {
 	if v.attempt != nil {
 		v.attempt.meta, v.attempt.err = meta, err
@@ -170,7 +172,8 @@ func (v *saver) settle(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// end completes the attempt, and returns the results of [member.SaveSchedule.End].
+// end records the result of an attempt to take a snapshot. It returns the backoff before the next attempt, and any
+// stalled backup restore that prevents snapshots. See [member.SaveSchedule.End].
 func (v *saver) end(
 	meta raft.SnapshotMeta, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -206,13 +209,14 @@ func (s *Snapshotter) runSaver() {
 	}
 }
 
-// postponed reports whether err means only that no snapshot can be taken yet.
+// postponed reports whether a snapshot merely has to wait, because the member is restoring a backup or catching up.
+// Such an error does not count as a failure.
 func postponed(err error) bool {
 	return errors.As(err, new(*apply.RestoringError)) || errors.Is(err, apply.ErrCatchingUp)
 }
 
-// onSaveError logs why a snapshot failed, unless it was only postponed, for instance by a backup restore in progress.
-// It aborts a restore that has stalled.
+// onSaveError logs why a snapshot failed, unless the snapshot merely has to wait. If a stalled backup restore is
+// preventing snapshots, onSaveError aborts that restore.
 func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *apply.RestoringError) {
 	switch {
 	case orphaned != nil:
@@ -224,8 +228,9 @@ func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *appl
 	}
 }
 
-// Snapshot takes a snapshot that covers at least the index want, which must be applied. With withState, a metadata-only
-// snapshot is not enough. Snapshot joins an attempt in progress if that satisfies both conditions.
+// Snapshot takes a snapshot that covers at least the given index, which must already be applied. If withState is true,
+// the snapshot must contain the state machine's data, and not only metadata. A snapshot in progress is reused if it
+// meets these requirements.
 func (s *Snapshotter) Snapshot(
 	ctx context.Context, want raft.Index, withState bool,
 ) (raft.SnapshotMeta, error) {

@@ -11,18 +11,22 @@ type task struct {
 	name  string
 	do    func(*Snapshotter)
 
-	mu      sync.Mutex
-	enabled bool // set between start and stop
-	wanted  bool // do must be called, or called again if it is running
+	mu sync.Mutex
+	// enabled is true while the task is allowed to run, from task.start until task.stop.
+	enabled bool
+	// wanted is true if a run of the task has been requested, and has not begun yet.
+	wanted  bool
 	running bool
 	ended   sync.WaitGroup
 
-	// at and place are guarded by alarms.mu.
-	at    time.Time
-	place int // the position in the alarm heap plus one, or 0 if not scheduled
+	// at is when the task is scheduled to run. alarms.mu guards it.
+	at time.Time
+	// place is the task's index in the heap of scheduled tasks, plus one. It is 0 if the task is not scheduled.
+	// alarms.mu guards it.
+	place int
 }
 
-// start enables the task. If the task was woken before, it runs immediately.
+// start allows the task to run. If a run was already requested, it begins immediately.
 func (t *task) start(owner *Snapshotter, name string, do func(*Snapshotter)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +63,7 @@ func (t *task) run() {
 	returned = true
 }
 
-// again consumes the request to run, and reports whether there was one.
+// again reports whether another run of the task has been requested, and clears that request.
 func (t *task) again() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,17 +13,23 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// trials tracks the backups that wait for a trial restore ([apply.Trial]), and blocks reads of the state during a
-// trial.
+// trials coordinates test restores ([apply.Trial]), in which this member temporarily loads a backup into its state
+// machine to check that it is readable. It tracks the backups to test, and blocks reads during a test.
 type trials struct {
 	mu sync.Mutex
-	// waiting has a candidate for each call of Restore, by [apply.Trial].ID. It is not a sync.Map, because every
-	// importer of package node would have to compile that type again.
+	// waiting holds the backup of each Restore call in progress, keyed by [apply.Trial].ID. A sync.Map would add to the
+	// compile time of every package that imports package node.
 	waiting map[uint64]*candidate
 
-	barrier atomic.Pointer[chan struct{}] // non-nil during a trial; closed when the state may be read again
-	holders atomic.Int64                  // the number of reads in progress, see [Snapshotter.HoldState]
-	saving  atomic.Bool                   // the applier is blocked on the snapshot that precedes a trial
+	// barrier blocks reads while a backup is being tested on the state machine, and is nil otherwise. The channel is
+	// closed when reads may continue.
+	barrier atomic.Pointer[chan struct{}]
+	// holders counts the reads of the state machine in progress, which a test restore of a backup must wait for. See
+	// [Snapshotter.HoldState].
+	holders atomic.Int64
+	// saving is true while the real state is being saved in a snapshot, before a backup is test-restored over it. No
+	// entries are applied meanwhile.
+	saving atomic.Bool
 }
 
 func (t *trials) add(id uint64, c *candidate) {
@@ -47,18 +53,23 @@ func (t *trials) find(id uint64) *candidate {
 	return t.waiting[id]
 }
 
-// candidate is the local copy of a backup that is to be restored as a trial.
+// candidate is the local copy of a backup, which this member test-restores before sending it to the group.
 type candidate struct {
-	ctx context.Context // canceled when Restore returns or the member stops
+	// ctx is canceled when the Restore call for this backup returns, or the member stops.
+	ctx context.Context
 
-	mu      sync.Mutex // held during a trial
-	backup  snapshot.Staged
-	verdict *apply.Verdict // the cached result, because the entries of a trial may be repeated
-	retries int            // how often the trial was postponed because reads were in progress
+	// mu is held while the backup is being test-restored, so that it is not deleted meanwhile.
+	mu     sync.Mutex
+	backup snapshot.Staged
+	// verdict caches the result of test-restoring the backup, because the log entries that trigger the test may be
+	// proposed more than once.
+	verdict *apply.Verdict
+	// retries counts how often the test restore of the backup was postponed because reads were in progress.
+	retries int
 }
 
-// discard removes a candidate whose context has ended. It does not wait for a trial that is in
-// progress, because the state machine may take long.
+// discard deletes the local copy of a backup, after c.ctx has been canceled. If the state machine is still
+// test-restoring the backup, which may take long, the copy is deleted later in the background.
 func (s *Snapshotter) discard(c *candidate) {
 	remove := func() {
 		defer c.mu.Unlock()
@@ -76,7 +87,8 @@ func (s *Snapshotter) discard(c *candidate) {
 	}()
 }
 
-// Try performs a trial restore, if this member has requested it. The applier calls it.
+// Try checks that the state machine can restore a backup. It does nothing unless Restore was called on this member with
+// that backup. The goroutine that applies entries calls it.
 func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 	c := s.trials.find(t.ID)
 	if c == nil {
@@ -88,7 +100,8 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 		c.verdict = s.try(c, t)
 	}
 	if c.ctx.Err() != nil {
-		return nil // the state machine may have failed only because of the cancellation
+		// Report no result for a canceled test restore. It may have failed only because of the cancellation.
+		return nil
 	}
 	return c.verdict
 }
@@ -107,7 +120,8 @@ func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
 	}.Try(t, b)
 }
 
-// runTrial performs the trial restore, and blocks reads while the state machine contains the backup.
+// runTrial tests a backup by loading it into the state machine, and then restores the member's real state. It blocks
+// reads meanwhile.
 func (s *Snapshotter) runTrial(
 	c *candidate, t apply.Trial, b apply.Snapshot, own snapshot.Reader,
 ) *apply.Verdict {
@@ -118,7 +132,8 @@ func (s *Snapshotter) runTrial(
 	var v *apply.Verdict
 	if s.awaitReaders(c) {
 		if v = t.Run(b, own); v == nil {
-			return nil // the member fails, which also fails the blocked reads
+			// The real state was not restored, so leave reads blocked. They get an error when the member fails.
+			return nil
 		}
 	}
 	s.trials.barrier.Store(nil)
@@ -126,12 +141,13 @@ func (s *Snapshotter) runTrial(
 	return v
 }
 
-// readerPatience is how long the first attempt of a trial waits for reads to finish, in units of Options.ReadGrace.
+// readerPatience is how long a test restore of a backup initially waits for running reads to finish, as a multiple of
+// Options.ReadGrace.
 const readerPatience = 10
 
-// awaitReaders waits for the reads in progress, and reports whether they have finished. A read may itself wait for a
-// command or for another read, both of which the trial restore blocks. To avoid that deadlock, awaitReaders times out,
-// and waits twice as long on the next attempt.
+// awaitReaders waits for running reads to finish before a backup is test-restored, and reports whether they did. A read
+// may itself be waiting for a command or for another read, and both are blocked at this point. To avoid that deadlock,
+// awaitReaders has a timeout, which doubles with each attempt.
 func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	for range readerPatience << min(c.retries, 16) {
 		select {
@@ -150,7 +166,7 @@ func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	return false
 }
 
-// AwaitState blocks while the state machine contains a backup that is being restored as a trial.
+// AwaitState blocks while the state machine temporarily contains a backup under test instead of its real state.
 func (s *Snapshotter) AwaitState(ctx context.Context) error {
 	for {
 		over := s.trials.barrier.Load()
@@ -167,10 +183,13 @@ func (s *Snapshotter) AwaitState(ctx context.Context) error {
 	}
 }
 
-// HoldState is like AwaitState, and also keeps the next trial restore from beginning until ReleaseState is called.
+// HoldState waits until the state machine is not being used to test a backup. It then keeps any such test from starting
+// until ReleaseState is called.
 func (s *Snapshotter) HoldState(ctx context.Context) error {
 	for {
-		s.trials.holders.Add(1) // increment first: a trial sets the barrier, and then reads this count
+		// Count this read before checking the barrier. A test restore sets the barrier before checking the count, so at
+		// least one side sees the other.
+		s.trials.holders.Add(1)
 		if s.trials.barrier.Load() == nil {
 			return nil
 		}
@@ -181,5 +200,5 @@ func (s *Snapshotter) HoldState(ctx context.Context) error {
 	}
 }
 
-// ReleaseState ends a successful call of HoldState.
+// ReleaseState marks the end of a read of the state machine. Call it once after each successful HoldState.
 func (s *Snapshotter) ReleaseState() { s.trials.holders.Add(-1) }

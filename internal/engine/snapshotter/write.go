@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// machinePatience is how long a snapshot keeps its slot of the Host's budget while the state machine writes
-	// nothing.
+	// machinePatience is how long a state machine may write nothing during a snapshot before the snapshot stops
+	// counting against the Host's limit on concurrent snapshots.
 	machinePatience = time.Second
-	// Once a group has applied busyBytes since its last snapshot, its next snapshot has priority over snapshots that
-	// are due only because time has passed.
+	// busyBytes is how many bytes of entries a group must have applied since its last snapshot for the next one to get
+	// priority over the periodic snapshots of other groups.
 	busyBytes = 1 << 20
 )
 
@@ -63,7 +63,8 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	}
 	w, err := s.o.Store.Create(cut.Meta())
 	if err != nil {
-		s.saver.slot.release() // free the slot before calling Release, which is user code
+		// Let other members take snapshots now, because the deferred Saver.Release is user code, and may block.
+		s.saver.slot.release()
 		return raft.SnapshotMeta{}, err
 	}
 	defer w.Abort() // does nothing after Commit
@@ -78,14 +79,15 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 			s.log.Warn("raft: the state would be another one after a restart", "cause", loss)
 		}
 	}
-	release() // release early: Commit may take long, and the view may hold much memory
+	// Release the state machine's point-in-time view now. It may use much memory, and w.Commit may take long.
+	release()
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
 	return w.Commit()
 }
 
-// fill writes the sessions and the state.
+// fill writes the client sessions and the state machine's data into a snapshot.
 func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	if err := s.saver.slot.hold(s.life, machinePatience); err != nil {
 		return err
@@ -101,7 +103,9 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	}
 	err := cut.Saver.Save(s.life, w)
 	if err == nil {
-		err = s.life.Err() // an interrupted Save may have returned early, without an error
+		// Discard the snapshot if the member is stopping. The canceled state machine may have written only a part of
+		// it, and still have returned nil.
+		err = s.life.Err()
 	}
 	if err != nil {
 		return fmt.Errorf("the state machine failed to save its state at %v: %w", cut.Last, err)
@@ -109,8 +113,9 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	return nil
 }
 
-// pin asks the applier for a point-in-time view of the state, and waits until it has one or the applier has stopped.
-// The wait can't be canceled, because whoever receives the view must release it.
+// pin gets a point-in-time view of the state machine from the goroutine that applies entries. It waits until it has the
+// view, or that goroutine has stopped. It takes no context, because giving up early would leak a view that nobody
+// releases.
 func (s *Snapshotter) pin(withState bool) (cut apply.Cut, err error) {
 	taken := make(chan struct{})
 	s.applier.Pin(withState, func(c apply.Cut, e error) {
