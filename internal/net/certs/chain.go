@@ -81,8 +81,8 @@ func (c Chain) explain(err error, now time.Time, usage string) error {
 	return err
 }
 
-// Limit returns the certificate whose expiry ends, or has already ended, the validity of the chain. That may be one
-// of the roots.
+// Limit returns the certificate that determines when the chain expires. It may be one of the roots, and may have
+// expired already.
 func (c Chain) Limit(roots *x509.CertPool, now time.Time) *x509.Certificate {
 	paths, err := c.paths(roots, now, x509.ExtKeyUsageAny)
 	if err == nil {
@@ -94,8 +94,9 @@ func (c Chain) Limit(roots *x509.CertPool, now time.Time) *x509.Certificate {
 	return Limit([][]*x509.Certificate{c})
 }
 
-// Limit returns the first certificate to expire on the path that stays valid longest. If a certificate and its
-// authority expire together, it returns the authority, because renewing only the certificate would not help.
+// Limit returns the certificate that determines when a set of verification paths expires. It picks the path that stays
+// valid longest, and returns that path's first certificate to expire. In a tie it prefers the CA, because renewing only
+// the leaf would not help.
 func Limit(paths [][]*x509.Certificate) (limit *x509.Certificate) {
 	for _, path := range paths {
 		first := path[0]

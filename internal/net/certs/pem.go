@@ -193,7 +193,8 @@ func plainText(b []byte) string {
 			text = string(utf16.Decode(units))
 		}
 	}
-	// Also remove zero bytes, which occur if UTF-16 text was appended to an ASCII file.
+	// Normalize line endings, and remove byte order marks and zero bytes. Zero bytes occur if UTF-16 text was appended
+	// to an ASCII file.
 	text = strings.NewReplacer("\ufeff", "", "\x00", "", "\r\n", "\n", "\r", "\n").Replace(text)
 	return strings.ReplaceAll(text, "-----"+begin, "-----\n"+begin)
 }

@@ -24,8 +24,8 @@ type Cert struct {
 	key         ed25519.PrivateKey
 }
 
-// Authority returns a CA certificate that was issued a year ago and expires after the duration left. If signer is
-// nil, it is a self-signed root.
+// Authority returns a CA certificate that was issued a year ago, and stays valid for the given duration from now. If
+// signer is nil, it is a self-signed root.
 func Authority(t testing.TB, signer *Cert, left time.Duration) *Cert {
 	return sign(t, signer, &x509.Certificate{Subject: pkix.Name{CommonName: rand.Text()},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
