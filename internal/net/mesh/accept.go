@@ -44,7 +44,8 @@ func (l *retryingListener) Accept() (net.Conn, error) {
 // network errors of a pending connection, which differ between systems. So every system error counts as temporary,
 // unless it means that the socket is not listening.
 func isTemporary(err error) bool {
-	const windowsInvalid, windowsNoSocket = 10022, 10038 // WSAEINVAL, WSAENOTSOCK
+	// These are the Windows socket errors WSAEINVAL and WSAENOTSOCK.
+	const windowsInvalid, windowsNoSocket = 10022, 10038
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno != syscall.EBADF && errno != syscall.EINVAL && errno != syscall.ENOTSOCK &&
 			errno != windowsInvalid && errno != windowsNoSocket

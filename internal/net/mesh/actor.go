@@ -14,12 +14,13 @@ type Actor interface {
 	transport.BreakWatcher
 	transport.ResetWatcher
 	transport.ProgressWatcher
-	// ReceiveAndAct is like Receive, but may call the transport and the member's logger.
+	// ReceiveAndAct delivers messages, and may process them before it returns. Unlike Receive, it may therefore call
+	// back into the transport, and call the member's logger.
 	ReceiveAndAct(msgs []raft.Message)
 }
 
-// inlineHandler lets an Actor process messages in the stream's goroutine. It stops doing so once several groups use the
-// transport, because the groups would delay each other.
+// inlineHandler lets a member process messages in the goroutine that read them from the network. Once several groups
+// use the transport, it only queues the messages, because the groups would otherwise delay each other.
 type inlineHandler struct {
 	Actor
 	t *Transport

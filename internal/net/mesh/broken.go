@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// controlStreams counts the open control streams over which each member sends.
+// controlStreams counts, for each remote member, the open incoming streams that carry its control messages, such as
+// heartbeats and votes.
 type controlStreams struct {
 	mu   sync.Mutex
 	open map[raft.PeerID]int
@@ -31,7 +32,8 @@ func (s *controlStreams) has(id raft.PeerID) bool {
 	return s.open[id] > 0
 }
 
-// addSender notes that a member sends over the stream.
+// addSender records that a remote member uses this incoming stream, so that the member can be reported if the stream
+// breaks.
 func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 	if _, ok := in.senders[id]; ok || len(in.senders) >= maxSenders {
 		return
@@ -42,12 +44,14 @@ func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 	}
 }
 
-// onEnd decides whether to suspect the senders of a stream that has ended. A sender is not suspected if the peer
-// finished the stream in an orderly way, as it does when its certificate is about to expire. Nor is a sender suspected
-// if it has another control stream, since it may have reconnected long before this side noticed the end.
+// onEnd handles the end of an incoming stream, which may mean that the members that sent on it have crashed. It probes
+// their process, or reports them as disconnected if it has no address to probe.
 //
-// The end of a bulk stream counts too, because its remaining messages can arrive after the control stream has ended,
-// and would make the sender look alive.
+// It does neither if the peer closed the stream cleanly, as it does before its certificate expires. It also skips a
+// member that has another stream for control messages open, since the member may have reconnected long ago.
+//
+// Streams for log entries are handled too. Their last messages can arrive after the control stream has ended, and would
+// make a dead sender look alive again.
 func (in *inbound) onEnd(finished bool) {
 	for id, group := range in.senders {
 		if in.lane == laneControl {
@@ -70,8 +74,9 @@ func (in *inbound) onEnd(finished bool) {
 	}
 }
 
-// peerToProbe returns the peer through which sender id can be probed, or nil. The address that the sender advertises is
-// used only if local members also send to it, since an address such as ":7000" would lead back to this process.
+// peerToProbe returns the peer to ping in order to check whether the given member is alive, or nil if there is none. It
+// trusts the address that the member advertised only if this process already sends messages there. An advertised
+// address such as ":7000" would lead back to this process.
 func (in *inbound) peerToProbe(group raft.GroupID, id raft.PeerID) *peer {
 	if p := in.t.kept.find(group, id); p != nil {
 		return p
@@ -82,13 +87,15 @@ func (in *inbound) peerToProbe(group raft.GroupID, id raft.PeerID) *peer {
 	return nil
 }
 
-// suspects are the members at one address whose streams have ended. A single probe decides for all of them.
+// suspects lists the members at one address that may have crashed, because their streams ended unexpectedly. They share
+// a process, so one ping checks them all.
 type suspects struct {
 	mu  sync.Mutex
 	ids []raft.PeerID
 }
 
-// add adds a suspect. It returns true if the list was empty, in which case the caller must start checkSuspects.
+// add records a member that may have crashed. It returns true if the list was empty, in which case the caller must
+// start checkSuspects to ping the member's process.
 func (s *suspects) add(id raft.PeerID) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,8 +113,8 @@ func (s *suspects) take() (ids []raft.PeerID) {
 	return ids
 }
 
-// checkSuspects probes the peer. If the probe fails, it reports a broken stream for each suspect that has not
-// reconnected.
+// checkSuspects pings a peer whose streams have ended unexpectedly. If there is no answer, it calls StreamBroken for
+// each affected member that has not reconnected.
 func (p *peer) checkSuspects() {
 	alive := p.probe() == nil
 	for _, id := range p.suspects.take() {

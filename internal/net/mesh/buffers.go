@@ -2,8 +2,8 @@ package mesh
 
 import "sync"
 
-// smallBufferBytes is the smallest capacity of a pooled buffer. gRPC does not return much smaller buffers to their
-// pool.
+// smallBufferBytes is the minimum capacity of a pooled buffer. It must exceed gRPC's pooling threshold, below which
+// gRPC never returns a buffer to its pool.
 const smallBufferBytes = 2 << 10
 
 // Buffers is a pool of memory for frames, so that an idle stream needs no buffer of its own.

@@ -31,9 +31,10 @@ type Route struct {
 type OutStream interface {
 	// Send sends a frame. It may block, and does not retain f.
 	Send(f *Outgoing) error
-	// Receive waits for a pong.
+	// Receive waits for the peer's next acknowledgment (a pong), the only kind of frame that travels back.
 	Receive(f *Incoming) error
-	// CloseSend ends the stream in an orderly way. Receive fails once the peer has received all frames.
+	// CloseSend ends the stream cleanly. Once the peer has read all frames, it closes its side, and Receive returns an
+	// error.
 	CloseSend() error
 	// Close closes the connection.
 	Close()
@@ -48,17 +49,17 @@ type EagerStream interface {
 
 // InStream is the accepting end of a stream. One goroutine uses it.
 type InStream interface {
-	// Receive waits for a frame. If only another part of a large frame has arrived, it returns with partial set. It
-	// returns io.EOF only after the peer's CloseSend.
+	// Receive reads the next frame into f. While a large frame is still arriving, it returns partial=true after each
+	// part, to report progress. It returns io.EOF only after the peer's CloseSend.
 	Receive(f *Incoming) (partial bool, err error)
-	// Send sends a pong.
+	// Send sends an acknowledgment (a pong) back to the peer that opened the stream.
 	Send(f *Outgoing) error
 }
 
 // Caller is a connection for up to [MaxCalls] concurrent calls.
 type Caller interface {
-	// Call sends an encoded request, and returns the reply, in buffer if it fits. If the connection
-	// fails, the error wraps [transport.ErrUnreachable].
+	// Call sends an encoded request, and returns the reply. It stores the reply in the given buffer if it fits. If the
+	// connection fails, the error wraps [transport.ErrUnreachable].
 	Call(ctx context.Context, request, buffer []byte) ([]byte, Greeting, error)
 	// State returns the state of the connection, without blocking.
 	State() CallerState
@@ -66,12 +67,15 @@ type Caller interface {
 	Close()
 }
 
-// CallerState predicts what happens to the next call on a [Caller].
+// CallerState is the connection state of a [Caller], which determines whether the next request can be sent.
 type CallerState int
 
 // The states of a Caller.
 const (
-	Usable     CallerState = iota // the call is sent, over a new connection if necessary
-	BackingOff                    // the call fails, until the carrier redials
-	Ended                         // the call fails, and so do all later calls
+	// Usable means that the next call will be sent, over a new connection if necessary.
+	Usable CallerState = iota
+	// BackingOff means that calls fail until the next attempt to reconnect.
+	BackingOff
+	// Ended means that the connection is closed for good, so all further calls fail.
+	Ended
 )

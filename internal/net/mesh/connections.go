@@ -23,14 +23,14 @@ const (
 	// buffers, and up to unprovenBytes of data.
 	maxUnproven = 256
 
-	// unprovenBytes limits the incomplete messages on an unauthenticated connection. It is enough for the largest
-	// request, which may arrive before the headers have been checked.
+	// unprovenBytes limits how many bytes of partly received messages an unauthenticated connection may buffer. It is
+	// enough for the largest request, whose body may arrive before the sender has been authenticated.
 	unprovenBytes = 128 << 10
-	// pendingStep is how much a connection's pending bytes may grow before the total over all connections is checked
-	// again.
+	// pendingStep sets how often the total memory of partly received messages is checked: each time that one connection
+	// has buffered this many more bytes.
 	pendingStep = 256 << 10
-	// pendingShare is the limit on the pending bytes of all connections together, as a multiple of the limit for one
-	// connection.
+	// pendingShare limits the memory for partly received messages on all connections together, as a multiple of the
+	// limit for one connection.
 	pendingShare = 4
 )
 
@@ -42,15 +42,18 @@ func defaultMaxConnections() int { return min(max(descriptorLimit()/4, 16), maxD
 // first, and then a connection from the address that has the most. This keeps other clients from locking a member
 // out.
 type connTable struct {
-	max        int
-	maxPending int64         // limits the pending bytes of all connections together
+	max int
+	// maxPending limits the bytes of partly received messages on all connections together.
+	maxPending int64
 	maxTime    time.Duration // the timeout for one write
-	closed     atomic.Uint64 // counts the connections closed to stay within the limits
-	warn       func(c net.Conn, reason string)
+	// closed counts the connections that were closed because there were too many, or they used too much memory.
+	closed atomic.Uint64
+	warn   func(c net.Conn, reason string)
 
-	mu       sync.Mutex
-	open     map[net.Addr]*Conn // by remote address; see distinctAddr
-	unproven []*Conn            // the unauthenticated connections, oldest first
+	mu sync.Mutex
+	// open maps remote addresses to their connections. distinctAddr makes the keys unique.
+	open     map[net.Addr]*Conn
+	unproven []*Conn // the unauthenticated connections, oldest first
 	origins  map[netip.Prefix]*origin
 }
 
@@ -79,11 +82,13 @@ func (o *Options) maxPendingBytes() int {
 // Conn is an incoming connection.
 type Conn struct {
 	net.Conn
-	remote     net.Addr // the key in table.open
+	// remote is the remote address, made unique so that it can be the connection's key in connTable.open.
+	remote     net.Addr
 	table      *connTable
 	from       *origin
 	writeTimer *time.Timer // closes the connection when a write takes too long
-	closed     bool        // guarded by table.mu
+	// closed is true once Close has removed the connection from its table. table.mu guards it.
+	closed bool
 
 	// pending counts the received bytes that are not part of a complete message yet. maxPending is their limit.
 	pending, maxPending atomic.Int64
@@ -118,8 +123,8 @@ func (l boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// add registers raw as c. If that exceeds a limit, it also returns a victim for the caller to close, which may be c
-// itself.
+// add wraps and registers a new incoming connection. If there are now too many, it also returns a connection for the
+// caller to close, which may be the new one.
 func (t *connTable) add(raw net.Conn) (c, victim *Conn) {
 	c = &Conn{Conn: raw, remote: distinctAddr(raw.RemoteAddr()), table: t}
 	c.writeTimer = time.AfterFunc(time.Hour, func() { _ = raw.Close() })
@@ -158,8 +163,8 @@ func (t *connTable) pickUnproven() *Conn {
 	return victim
 }
 
-// pickMember returns a connection from the origin that has the most connections. It prefers the new connection c in a
-// tie.
+// pickMember chooses a connection to close when all but the new connection c are authenticated. It picks one from the
+// remote IP address (or IPv6 network) that has the most connections, and prefers c in a tie.
 func (t *connTable) pickMember(c *Conn) *Conn {
 	victim := c
 	for _, other := range t.open {
@@ -179,7 +184,8 @@ func networkOf(a net.Addr) netip.Prefix {
 	if ip.Is4() {
 		bits = 32
 	}
-	network, _ := ip.WithZone("").Prefix(bits) // the zero prefix for an invalid address
+	// Ignore the error: all invalid addresses are grouped under the zero prefix.
+	network, _ := ip.WithZone("").Prefix(bits)
 	return network
 }
 
@@ -227,8 +233,8 @@ func (t *connTable) lookup(a net.Addr) *Conn {
 	return t.open[a]
 }
 
-// setMember records that a member has authenticated over the connection, and raises its limit on pending bytes to
-// maxPending.
+// setMember records that a member has authenticated over the connection. The connection may now buffer up to maxPending
+// bytes of partly received messages.
 func (c *Conn) setMember(maxPending int) {
 	if c == nil || c.maxPending.Swap(int64(maxPending)) != unprovenBytes {
 		return
@@ -238,8 +244,8 @@ func (c *Conn) setMember(maxPending int) {
 	c.table.forgetUnproven(c)
 }
 
-// Received adds n bytes to the connection's pending bytes. If they exceed the limit, it returns an error, and the
-// caller must close the connection.
+// Received counts n more bytes of partly received messages on the connection. If that exceeds the connection's limit,
+// it returns an error, and the caller must close the connection.
 func (c *Conn) Received(n int) error {
 	pending, most := c.pending.Add(int64(n)), c.maxPending.Load()
 	if pending > most {
@@ -252,8 +258,8 @@ func (c *Conn) Received(n int) error {
 	return nil
 }
 
-// closeLargest closes the connection with the most pending bytes if all connections together have too many. It
-// recomputes the total each time, which is simpler than maintaining it.
+// closeLargest enforces the total memory limit for partly received messages, by closing the connection that buffers the
+// most. It recomputes the total each time, which is simpler than maintaining it.
 func (t *connTable) closeLargest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -269,13 +275,14 @@ func (t *connTable) closeLargest() {
 	if sum > t.maxPending {
 		t.closed.Add(1)
 		t.warn(victim, "messages that are not complete take too much memory")
-		victim.pending.Store(0) // the carrier is about to free these bytes
+		// Stop counting the connection's buffered bytes now, because closing it will free them shortly.
+		victim.pending.Store(0)
 		victim.Abort()
 	}
 }
 
-// Consumed subtracts a complete message of n bytes from the pending bytes, along with an allowance for the carrier's
-// framing.
+// Consumed records that a message of n bytes is complete, so that it no longer counts against the connection's limit on
+// partly received data. It subtracts a little extra for the protocol's framing.
 func (c *Conn) Consumed(n int) {
 	if c != nil && c.pending.Add(-int64(n+n/512+32)) < 0 {
 		c.pending.Store(0)
@@ -285,6 +292,7 @@ func (c *Conn) Consumed(n int) {
 // Abort closes the connection of a peer that does not complete a message, or does not read.
 func (c *Conn) Abort() {
 	if c != nil {
-		_ = c.Conn.Close() // the carrier's next read fails, and it then calls c.Close
+		// Close only the socket. The reading goroutine then gets an error, and calls c.Close to clean up.
+		_ = c.Conn.Close()
 	}
 }

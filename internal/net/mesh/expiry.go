@@ -36,7 +36,8 @@ func (t *Transport) watchCertificate() {
 		told = problem
 		t.expires.Store(expires)
 		pause := t.o.Times.Certificate
-		if problem != "" { // check more often, so that the warning clears soon after a renewal
+		// Check an expiring certificate more often, so that the warning clears soon after it is renewed.
+		if problem != "" {
 			pause = min(pause, t.o.Times.Renewal)
 		}
 		select {
@@ -47,8 +48,9 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// expiryProblem returns a warning if the certificate limit has at most a quarter of its validity period left, and ""
-// otherwise. own is this process's certificate, and limit is the certificate that expires first in own's chain.
+// expiryProblem returns a warning if this process's certificate chain expires soon, and "" otherwise. Its arguments are
+// the leaf, and the chain's first certificate to expire. The warning is due once that certificate is in the last
+// quarter of its validity period.
 func expiryProblem(own, limit *x509.Certificate) string {
 	which := "the certificate of this process"
 	if !limit.Equal(own) {

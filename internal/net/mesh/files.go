@@ -19,16 +19,20 @@ import (
 
 // tlsFiles loads, checks and reloads the files of [WithTLSFiles].
 type tlsFiles struct {
-	o     *Options
-	paths [3]string // certificate, key, authorities
+	o *Options
+	// paths names the certificate file, the key file and the CA file, in that order.
+	paths [3]string
 
-	mu          sync.Mutex
-	used        *fileSet
-	cluster     string
-	groups      map[raft.GroupID]raft.PeerID
-	ids         map[raft.PeerID]int // the members that the certificate must name, each with its number of groups
-	host        string              // the host in [Transport.Addr]
-	lastWarning string              // the problem that was logged last
+	mu      sync.Mutex
+	used    *fileSet
+	cluster string
+	groups  map[raft.GroupID]raft.PeerID
+	// ids holds the IDs of the local members, for which the certificate must be valid. The value counts the groups that
+	// use the ID.
+	ids map[raft.PeerID]int
+	// host is the host name or IP address at which peers reach this process.
+	host        string
+	lastWarning string // the problem that was logged last
 }
 
 // fileSet is the parsed content of the three TLS files at one time.
@@ -37,7 +41,8 @@ type fileSet struct {
 	chain   certs.Chain
 	config  *tls.Config
 	skipped []error // an error for each PEM block that can't be parsed
-	passed  bool    // the set has passed tlsFiles.check for the currently registered members
+	// passed is true if these files have been validated for the currently registered members, by tlsFiles.check.
+	passed bool
 }
 
 // WatchCertificate returns a tls.Config.GetCertificate for another server of this process, which clients reach at
@@ -70,7 +75,7 @@ func (f *tlsFiles) register(m transport.Member, addr string) {
 	f.refresh()
 }
 
-// unregister undoes register. f may be nil.
+// unregister stops requiring the certificate to be valid for the group's local member. f may be nil.
 func (f *tlsFiles) unregister(group raft.GroupID) {
 	if f == nil {
 		return
@@ -91,8 +96,8 @@ func (f *tlsFiles) current() *tls.Config {
 	return f.used.config
 }
 
-// refresh switches to the files on disk, unless they can't be parsed, or they fail the checks that the files in use
-// still pass.
+// refresh reloads the TLS files. It keeps the old certificates if the new files can't be parsed, or if the new
+// certificate is invalid while the old one is still valid.
 func (f *tlsFiles) refresh() {
 	next, err := f.read()
 	if err == nil && !next.passed {
@@ -108,8 +113,8 @@ func (f *tlsFiles) refresh() {
 		f.used, f.lastWarning = next, ""
 	case next == nil || next != f.used && f.check(f.used) == nil:
 		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
-	// The files in use fail the check too. Use the files on disk, since peers may trust more authorities than this
-	// process does.
+	// Neither the old nor the new certificate passes local validation. Use the new one anyway, since peers may trust
+	// more CAs than this process does.
 	default:
 		f.used = next
 		f.warn("peers are likely to refuse the certificate of this process: replace it", err)
@@ -153,9 +158,11 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 	return s, nil
 }
 
-// maySkip reports whether the files may be used although some of their PEM blocks can't be parsed. blocks is the number
-// of such blocks, and rest is the remaining content. A group may have run with unparsable blocks for years, so they
-// prevent neither a start nor a renewal. But a new unparsable block may mean that a file is only half written.
+// maySkip reports whether the TLS files may be used although the given number of PEM blocks can't be parsed.
+//
+// A group may have run with such blocks for years, so they are tolerated at startup, provided that the certificate is
+// trusted without them. On a reload, their number must not grow, because that may mean that a file is only half
+// written.
 func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
 	if f.used != nil {
 		return blocks <= len(f.used.skipped)
@@ -176,14 +183,15 @@ func parseFiles(files [3]certs.File) (*fileSet, error) {
 	trusted := certs.Pool(authorities)
 	return &fileSet{chain: chain, config: &tls.Config{
 		Certificates: []tls.Certificate{own},
-		RootCAs:      trusted, // verifies the members that this process dials
-		ClientCAs:    trusted, // verifies the members that dial this process
-		MinVersion:   tls.VersionTLS13,
+		// RootCAs verifies the certificates of the members that this process dials.
+		RootCAs:    trusted,
+		ClientCAs:  trusted, // verifies the members that dial this process
+		MinVersion: tls.VersionTLS13,
 	}}, nil
 }
 
-// check returns the error with which a peer that has the same authorities and options would reject the certificate in
-// s.
+// check validates this process's own certificate in s as a peer would, assuming that the peer has the same CAs and
+// options.
 func (f *tlsFiles) check(s *fileSet) error {
 	paths, err := s.chain.Verify(s.config.RootCAs, time.Now())
 	if err != nil {
@@ -200,8 +208,8 @@ func (f *tlsFiles) check(s *fileSet) error {
 			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, id)
 		}
 	}
-	// Peers may dial a different name than the one that this process knows. So the new certificate must be valid for
-	// f.host only if the certificate in use is.
+	// Skip the host name check if the current certificate fails it too. Peers may be dialing this process under another
+	// name than f.host.
 	if f.used.chain[0].VerifyHostname(f.host) != nil {
 		return nil
 	}

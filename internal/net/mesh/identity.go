@@ -17,7 +17,8 @@ var ErrIdentity = errors.New("certificate rejected")
 // identity is the set of members that a certificate authenticates. The zero value is for a connection without TLS,
 // which may send on behalf of any member.
 type identity struct {
-	ids     map[raft.PeerID]bool // nil allows any member
+	// ids is the set of member IDs that the certificate is valid for. It is nil without TLS, which allows any ID.
+	ids     map[raft.PeerID]bool
 	expires time.Time
 }
 
@@ -64,7 +65,7 @@ func (o *Options) identify(state *tls.ConnectionState, cluster string) (identity
 	return i, nil
 }
 
-// namedIn returns the members of the cluster that the peer's certificate in s names.
+// namedIn extracts the member IDs for the given cluster from the peer's TLS certificate.
 func (o *Options) namedIn(s tls.ConnectionState, cluster string) ([]raft.PeerID, error) {
 	if o.names == nil {
 		return uriNames(&s, cluster)
@@ -95,7 +96,8 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 			ids = append(ids, raft.PeerID(u.Path[1:]))
 		}
 	}
-	if len(ids) == 0 { // the error omits the cluster id, because the unauthenticated peer may see it
+	// Keep the cluster ID out of the error below, because the unauthenticated peer may see it.
+	if len(ids) == 0 {
 		return nil, fmt.Errorf("need a URI name raft://<this cluster>/<peer id>, has %v",
 			s.PeerCertificates[0].URIs)
 	}
@@ -111,8 +113,8 @@ func expiry(s *tls.ConnectionState) time.Time {
 	return certs.Limit(s.VerifiedChains).NotAfter
 }
 
-// firstExpiry returns when the first of a connection's two certificates expires. The peer reports the remaining
-// validity of this process's certificate in header.
+// firstExpiry returns when the peer's certificate or this process's certificate expires, whichever is earlier. For the
+// local certificate, it uses the remaining validity that the peer reported in the handshake header.
 func firstExpiry(header Header, peer *identity) time.Time {
 	left := peer.remaining()
 	if ms, err := strconv.ParseInt(single(header, keyExpires), 10, 64); err == nil && ms >= 0 {

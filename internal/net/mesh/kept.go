@@ -38,7 +38,7 @@ func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
 
 func (p *peer) isKept() bool { return p.keepers.Load() > 0 }
 
-// swap replaces the peers of a group, and returns those that it had.
+// swap sets the peers to which a group stays connected, and returns the previous list.
 func (k *keptPeers) swap(group raft.GroupID, peers []keptPeer) []keptPeer {
 	k.mu.Lock()
 	defer k.mu.Unlock()

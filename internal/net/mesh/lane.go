@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// These errors are causes for ending a stream.
+// These errors say why this process gave up on an outgoing connection.
 var (
 	ErrConnectTime = errors.New("timeout while connecting")
 	errSilent      = errors.New("the peer does not answer")
@@ -30,28 +30,33 @@ type lane struct {
 	queue *queue
 	retry chan struct{} // a signal that ends the current backoff
 
-	// unconfirmed is true if a stream to a peer of revision 0 ended with a large frame in flight, and no large frame
-	// has been acknowledged since.
+	// unconfirmed is true if a stream ended with a large frame in flight, and no large frame has been acknowledged
+	// since. It is used only for old peers (protocol revision 0), which can't acknowledge a part of a frame.
 	unconfirmed atomic.Bool
-	// lateAt is when a stream with large frames last exceeded Times.Silence, or nil. See slowLinkFactor.
+	// lateAt is when an acknowledgment was last overdue on a stream with large frames, or nil. That suggests a slow
+	// link, so the timeout is extended for a while; see slowLinkFactor.
 	lateAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	running bool
-	failure error                   // why the running lane has no stream, or nil if no attempt has failed
-	abort   context.CancelCauseFunc // ends the current session; nil if there is none
+	// failure is the last connection error while reconnecting to the peer. It is nil if no attempt has failed.
+	failure error
+	// abort closes the current connection, or cancels the attempt to connect. It is nil if there is neither.
+	abort context.CancelCauseFunc
 
-	// Only the lane's goroutine uses backoff and problem.
+	// backoff is the delay before the next attempt to connect. Only the goroutine in lane.run uses this field and the
+	// next.
 	backoff time.Duration
 	problem string // the category of the last logged error; empty once connected
 
-	// writing must be held to take messages from the queue and send them. It guards current and frame.
+	// The writing mutex must be held to take messages from the queue and send them. It guards the two fields below.
 	writing sync.Mutex
-	current *outbound // nil while there is no stream
+	// current is the open stream to the peer, or nil.
+	current *outbound
 	frame   Outgoing
 }
 
-// start starts the lane's goroutine unless it is already running.
+// start starts the goroutine that connects to the peer and sends the queued messages, unless it is already running.
 func (l *lane) start() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,9 +65,11 @@ func (l *lane) start() {
 	}
 }
 
-// stopIfIdle marks the goroutine as stopped if the lane is not needed, and reports whether it did. Queuing a message
-// later starts a new goroutine. A lane that has failed while the peer's other lane works keeps retrying, so that
-// [Transport.PeerError] stays up to date.
+// stopIfIdle reports whether the sending goroutine should exit, and if so marks it as stopped. The next queued message
+// starts a new goroutine.
+//
+// If this stream is down while the peer's other stream works, the goroutine keeps reconnecting even without messages,
+// so that [Transport.PeerError] stays up to date.
 func (l *lane) stopIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +123,9 @@ func (l *lane) run() {
 		}
 		retry := l.retry
 		if errors.Is(err, ErrIdentity) {
-			retry = nil // ignore wake-ups, or two peers that reject each other would retry in a tight loop
+			// After a certificate error, always wait for the full backoff. Otherwise two peers that reject each other
+			// would trigger each other's retries in a tight loop.
+			retry = nil
 		}
 		select {
 		case <-time.After(l.backoff):
@@ -175,7 +184,7 @@ func (l *lane) retryNow() {
 	}
 }
 
-// end ends the current session, if there is one.
+// end closes the current connection to the peer, or cancels the attempt to connect.
 func (l *lane) end(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

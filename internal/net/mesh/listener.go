@@ -13,8 +13,8 @@ func (o *Options) openListener(addr string) (net.Listener, error) {
 	return &closableListener{Listener: o.listener, closed: make(chan struct{})}, nil
 }
 
-// closableListener makes Close unblock Accept, which the listeners of some multiplexers don't do. A stopping server
-// waits for Accept to return.
+// closableListener wraps the application's listener, and guarantees that Close unblocks Accept. Some listeners that
+// share a port between protocols don't do that, and the server's shutdown would then hang.
 type closableListener struct {
 	net.Listener
 	once   sync.Once

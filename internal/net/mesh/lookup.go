@@ -19,12 +19,11 @@ func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) 
 	}
 }
 
-// lookupIP resolves a host. Its error says IsNotFound only if the name servers have denied the name
-// in every domain of the search list.
+// lookupIP resolves a host name. It reports "not found" only if the name exists in no domain of the DNS search list.
 //
-// Go's resolver continues when the server for one search domain fails, and then reports the result for the bare name,
-// which is usually "not found". So a strict resolver must confirm that result. The strict resolver can't be used
-// alone, because it gives up at a broken domain, or at a server that fails only for IPv6.
+// Go's default resolver may also report "not found" when the server for one search domain has merely failed. So
+// lookupIP confirms that result with a second lookup that sets StrictErrors. It can't use StrictErrors from the start,
+// because one broken domain, or a server that fails only for IPv6, would then fail every lookup.
 func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	usual := net.DefaultResolver
 	addrs, err := usual.LookupIPAddr(ctx, host)
@@ -46,13 +45,14 @@ func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	return strict.LookupIPAddr(ctx, host)
 }
 
-// nameServerConn rewrites the DNS response code REFUSED to SERVFAIL, the only code at which a strict resolver stops.
-// Some DNS caches answer REFUSED while they can't reach their upstream servers.
+// nameServerConn rewrites the DNS response code REFUSED to SERVFAIL. Some DNS caches answer REFUSED while their
+// upstream servers are down, but a net.Resolver with StrictErrors aborts a lookup only on SERVFAIL.
 type nameServerConn struct{ *net.UDPConn }
 
 // Read implements [net.Conn].
 func (c nameServerConn) Read(answer []byte) (int, error) {
-	const codeAt, codeBits, serverFailure, refused = 3, 0x0f, 2, 5 // RFC 1035, 4.1.1
+	// The response code is in the low four bits of byte 3 of the DNS header; see RFC 1035, 4.1.1.
+	const codeAt, codeBits, serverFailure, refused = 3, 0x0f, 2, 5
 	n, err := c.UDPConn.Read(answer)
 	if n > codeAt && answer[codeAt]&codeBits == refused {
 		answer[codeAt] = answer[codeAt]&^codeBits | serverFailure

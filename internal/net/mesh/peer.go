@@ -22,7 +22,8 @@ type peer struct {
 	suspects suspects
 	keepers  atomic.Int32 // the number of groups that keep this peer connected; see Transport.KeepConnected
 	counters counters
-	warned   sync.Once // logs only the first oversized message
+	// warned ensures that only the first oversized message to this peer is logged.
+	warned sync.Once
 }
 
 func newPeer(t *Transport, addr string) *peer {
@@ -44,7 +45,9 @@ func (p *peer) dial(ctx context.Context) (net.Conn, error) {
 	}
 	conn, err := p.t.o.dialer(ctx, p.addr)
 	if err == nil {
-		_ = conn.SetDeadline(time.Time{}) // this fails only if the connection does not support deadlines
+		// Clear any deadline that the application's dialer has set. An error only means that deadlines are not
+		// supported.
+		_ = conn.SetDeadline(time.Time{})
 	}
 	return conn, err
 }
@@ -54,8 +57,9 @@ func (p *peer) send(msgs []raft.Message) {
 	p.bulk.send(msgs, true)
 }
 
-// onSilence ends the session of a lane whose peer has stopped answering. If l is the control lane, onSilence also ends
-// the bulk stream and the calls. Their timeouts allow for large transfers, so they would detect the silence much later.
+// onSilence closes the connection of l, on which the peer has stopped answering pings. If that is the connection for
+// control messages, it also closes those for log entries and for calls. Their timeouts allow for large transfers, so
+// they would detect the dead peer much later.
 func (p *peer) onSilence(l *lane) {
 	l.end(errSilent)
 	if l == p.control {
@@ -81,8 +85,8 @@ func (p *peer) dropTooLarge(m *raft.Message, bytes int) {
 	})
 }
 
-// isIdle reports whether the peer has no running lane and no connection, so that forgetting it loses only its
-// counters.
+// isIdle reports whether there is no sending goroutine and no connection to the peer. Evicting an idle peer loses only
+// its statistics.
 func (p *peer) isIdle() bool {
 	return !p.control.isRunning() && !p.bulk.isRunning() && !p.calls.isOpen()
 }

@@ -17,8 +17,9 @@ const (
 	// TCPPreface is the first bytes from both ends of a tcptransport connection. A version byte follows.
 	TCPPreface = "JRAFTCP"
 
-	tlsHandshake  = 22 // the type of the first TLS record, RFC 8446 §5.1
-	http2Settings = 4  // the type of a gRPC server's first frame, after three bytes of length
+	tlsHandshake = 22 // the type of the first TLS record, RFC 8446 §5.1
+	// http2Settings is the type of the HTTP/2 SETTINGS frame, which is the fourth byte that a gRPC server sends.
+	http2Settings = 4
 )
 
 // WrongPreface returns the error for a connection that begins with unexpected bytes.
@@ -35,7 +36,7 @@ func WrongPreface(got string) error {
 	return fmt.Errorf("not a raft peer: it sent %.24q", got)
 }
 
-// ExplainTLS adds the cause to the error of a TLS handshake with a peer that has no TLS.
+// ExplainTLS adds an explanation to a handshake error if the peer does not use TLS. It returns other errors unchanged.
 func ExplainTLS(err error) error {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return fmt.Errorf("this process uses TLS, and the peer does not: %w", err)

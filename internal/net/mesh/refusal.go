@@ -25,15 +25,16 @@ var reasons = []struct {
 	{"cluster", raft.ErrWrongCluster},
 	{"identity", ErrIdentity},
 	{"version", transport.ErrWireVersion},
-	{"busy", raft.ErrBusy}, // this reason and the following ones occur only for calls
+	// The errors from here on occur only for Transport.Call, and not for message streams.
+	{"busy", raft.ErrBusy},
 	{"size", raft.ErrTooLarge},
 	{"member", transport.ErrNoMember},
 	{"server", transport.ErrNoServer},
 	{"failed", transport.ErrServe},
 }
 
-// EncodeRefusal encodes err for sending to the peer. The reason is empty unless err wraps one of reasons. The text
-// does not contain the cluster id, because the peer may be unauthenticated.
+// EncodeRefusal encodes err for the peer as a reason code and a text. The code is empty unless err wraps one of the
+// sentinel errors that peers know. The text omits the cluster ID, because the peer may be unauthenticated.
 func EncodeRefusal(err error) (reason, text string) {
 	text = err.Error()
 	if errors.Is(err, raft.ErrWrongCluster) {

@@ -15,15 +15,16 @@ const (
 	// lookupTime limits one DNS lookup. With the defaults of resolv.conf, a lookup can take 30 seconds: two attempts of
 	// five seconds at each of three servers.
 	lookupTime = 35 * time.Second
-	// freshTime is how long to wait for a DNS lookup before using the addresses from an earlier lookup. A healthy
-	// name server nearby answers sooner, so a peer that has moved is found at the first attempt.
+	// freshTime is how long to wait for a DNS lookup before falling back on cached addresses. It is long enough for a
+	// healthy name server nearby, so the first dial normally uses a peer's current address.
 	freshTime = 25 * time.Millisecond
 	// headStart is how long one address is dialed before the next address is dialed in parallel (RFC 8305 §5).
 	headStart = 250 * time.Millisecond
 )
 
-// resolver caches the IP addresses of one peer's host. A lookup may outlive the connection attempt that started it,
-// because while one name server is down, every lookup takes longer than the connect timeout.
+// resolver caches the IP addresses of one peer's host. A lookup continues after its connection attempt has timed out,
+// so that the next attempt can use the result. That matters while one name server is down, when every lookup takes
+// longer than the connect timeout.
 type resolver struct {
 	mu    sync.Mutex
 	addrs []net.IPAddr  // the result of the last lookup that got an answer
@@ -34,7 +35,8 @@ type resolver struct {
 
 // dialTCP connects to the peer's address.
 func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(p.addr) // the dialer below reports a malformed address
+	// Ignore the error. A malformed address gives an empty host, and the dialer below then reports it.
+	host, port, _ := net.SplitHostPort(p.addr)
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
@@ -53,7 +55,8 @@ func (r *resolver) resolve(ctx context.Context, t *Transport, host string) ([]ne
 		r.began, r.done = time.Now(), make(chan struct{})
 		t.Spawn(func() { r.lookup(t, host) })
 	}
-	done, wait := r.done, t.o.Times.Connect*3/4 // time out before the dial does, to report DNS as the cause
+	// Wait for less than the connect timeout, so that a slow lookup is reported as a DNS error.
+	done, wait := r.done, t.o.Times.Connect*3/4
 	if len(r.addrs) > 0 {
 		wait = freshTime - time.Since(r.began)
 	}

@@ -7,21 +7,24 @@ import (
 	"sync"
 )
 
-// source tracks the IP address from which a peer connects. A DNS cache may still return the old address of a peer
-// that has restarted elsewhere, so the source address is dialed too. It is tried after the addresses from DNS, and
-// only while the peer's incoming connection is open.
+// source tracks the source IP address of a peer's incoming connection. While that connection is open, the address is
+// dialed as a fallback after those from DNS. This finds a peer that has moved, even if DNS caches still return its old
+// address.
 //
-// Behind NAT, the source address may lead to another member, or even to this process. So the connection is rejected if
-// the process that answers advertises a different address than the peer's in its handshake.
+// Behind NAT, dialing the source address may reach another member, or even this process. So the process that answers
+// must advertise the expected address in its handshake.
 type source struct {
-	mu      sync.Mutex
-	conn    *Conn  // an incoming connection from the peer, or nil
-	offered net.IP // the source address that appendTo added for the last dial, or nil
-	wrong   net.IP // a source address that has led to another process
+	mu   sync.Mutex
+	conn *Conn // an incoming connection from the peer, or nil
+	// offered is the source IP address of the peer's incoming connection if the last dial had it as a fallback, or else
+	// nil.
+	offered net.IP
+	// wrong is a fallback IP address that is no longer dialed, because a different process answered there.
+	wrong net.IP
 }
 
-// note records an authenticated connection from the peer, and ignores nil. It prefers the connection of the control
-// stream, which is long-lived.
+// note remembers an authenticated incoming connection, whose source IP address can be used to dial the peer. It prefers
+// the connection for control messages, which is long-lived. c may be nil.
 func (s *source) note(c *Conn, lane string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,8 +33,8 @@ func (s *source) note(c *Conn, lane string) {
 	}
 }
 
-// appendTo appends the peer's source address to addrs, its addresses from DNS. It omits a source address that is
-// unknown, is already in addrs, or has led to another process.
+// appendTo adds a fallback to the peer's addresses from DNS: the source IP address of its incoming connection. It adds
+// nothing if that address is unknown or already listed, or if a different process has answered there before.
 func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,8 +47,8 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
-// check returns an error if a connection for addr may have reached another process through the source address. It
-// accepts a peer of an earlier release, which does not advertise its address.
+// check verifies that the right process has answered, if the dial may have used a fallback IP address that is not from
+// DNS. The process must advertise addr in its handshake. Earlier releases advertise no address, and are accepted.
 func (s *source) check(welcome Header, addr string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

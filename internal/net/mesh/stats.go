@@ -31,8 +31,8 @@ type counters struct {
 	lastError atomic.Pointer[error]
 }
 
-// fail records a failure. It stores the error before the count, and copy loads them in the opposite order, so a
-// reader that sees the failure also sees its error.
+// fail records a connection failure. It stores the error before incrementing the count. Readers load them in the
+// opposite order, so whoever sees the new count also sees the error.
 func (c *counters) fail(err error) {
 	c.lastError.Store(&err)
 	c.failures.Add(1)

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// TLSSource returns the current configurations. It is called for each connection.
+// TLSSource returns the current server and client TLS configurations. It is called for each new connection.
 type TLSSource func() (server, client *tls.Config, err error)
 
 var errNoConfig = errors.New("the function given to WithTLSFunc returned nil")
@@ -61,6 +61,7 @@ func requireCertificate(c *tls.Config) *tls.Config {
 	if c.ClientAuth != tls.RequireAnyClientCert || !verifies {
 		c.ClientAuth = tls.RequireAndVerifyClientCert
 	}
-	c.SessionTicketsDisabled = true // a resumed session would outlive a change of the roots
+	// Disable session resumption, which would let a client reconnect after its CA is no longer trusted.
+	c.SessionTicketsDisabled = true
 	return c
 }

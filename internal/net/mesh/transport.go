@@ -18,22 +18,24 @@ import (
 // Transport implements [transport.Transport], except for the I/O, which it leaves to a [Carrier]. All methods may be
 // called concurrently.
 type Transport struct {
-	o                 *Options
-	carrier           Carrier
-	addr              string
-	connections       *connTable
-	registry          transport.Registry
-	firstGroup        atomic.Pointer[raft.GroupID] // the first group that was registered
-	severalGroups     atomic.Bool                  // more than one group has been registered at some time
-	peers             sync.Map                     // address to *peer
+	o             *Options
+	carrier       Carrier
+	addr          string
+	connections   *connTable
+	registry      transport.Registry
+	firstGroup    atomic.Pointer[raft.GroupID] // the first group that was registered
+	severalGroups atomic.Bool                  // more than one group has been registered at some time
+	// peers maps each address, as a string, to its *peer.
+	peers             sync.Map
 	controlStreams    controlStreams
 	kept              keptPeers
 	refused, dropped  atomic.Uint64
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
-	retries           atomic.Int64 // counts the calls of retrySoon during the current retryPause
-	listenerErr       atomic.Pointer[error]
+	// retries counts the recent requests to reconnect to all peers at once, so that retrySoon can coalesce them.
+	retries     atomic.Int64
+	listenerErr atomic.Pointer[error]
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -65,7 +67,8 @@ func New(o *Options, c Carrier) (*Transport, error) {
 	return t, nil
 }
 
-// Listen starts the transport, and returns the listener for the carrier to serve and close.
+// Listen starts the transport, and returns its listener. The caller must accept the connections, and close the
+// listener.
 func (t *Transport) Listen(addr string) (net.Listener, error) {
 	o := t.o
 	listener, err := o.openListener(addr)
@@ -126,13 +129,14 @@ func isLoopback(a net.Addr) bool {
 func isUnspecified(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return false // another kind of address, for WithDialer
+		// The address is not host:port. Assume that a custom dialer (WithDialer) understands it.
+		return false
 	}
 	ip, _ := netip.ParseAddr(host)
 	return host == "" || ip.IsValid() && ip.IsUnspecified()
 }
 
-// warnClosed logs the first incoming connection that is closed to stay within the limits.
+// warnClosed warns, only once, that an incoming connection was closed because of the connection or memory limit.
 func (t *Transport) warnClosed(c net.Conn, reason string) {
 	t.warnedConnections.Do(func() {
 		t.o.Logger.Warn(t.o.name+": closed an incoming connection to make room; further ones are "+
@@ -185,7 +189,7 @@ func (t *Transport) Unregister(group raft.GroupID) {
 	t.retrySoon()
 }
 
-// retryPause is the minimum interval at which retrySoon calls retryNow.
+// retryPause is the minimum time between two resets of the reconnect backoff of all peers.
 const retryPause = 250 * time.Millisecond
 
 // retrySoon ends the back-off of the connections to all peers, so that a new member can connect at once. Many groups

@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// watchdog detects an outgoing stream that makes no progress. Each pong proves that data has arrived since the
-// previous pong, so a stream without pongs is broken in one direction or the other.
+// watchdog detects an outgoing stream that makes no progress. The receiver acknowledges arriving data with pongs, so a
+// stream without pongs is broken in one direction or the other.
 //
-// A peer of protocol revision 0 does not accept frames in pieces, and answers only explicit pings. Such a peer is sent
-// a ping for each LargeBytes of data, and a large frame gets extra time in proportion to its size. During that time the
-// frame is assumed to make progress, unless the previous large frame did not arrive.
+// Old peers (protocol revision 0) answer only explicit pings, and can't acknowledge a part of a frame. For them, the
+// sender adds a ping after every LargeBytes of data, and extends the timeout in proportion to a frame's size. Until
+// that timeout, it assumes that the frame is making progress, unless the previous large frame was lost.
 type watchdog struct {
 	mu        sync.Mutex
 	heard     time.Time     // when the last pong arrived
@@ -21,9 +21,10 @@ type watchdog struct {
 	receivers []raft.PeerID // the members to which large frames were sent; append-only
 	largeAt   time.Time     // when the first large frame was sent
 
-	// The following fields are used only for a peer of protocol revision 0.
-	unpinged int   // bytes sent since the last ping
-	pings    []int // sizes of the frames with an unanswered ping
+	// The following fields are used only for old peers (protocol revision 0), which acknowledge data only when pinged.
+	unpinged int // bytes sent since the last ping
+	// pings has the size of each sent frame whose ping has not been answered yet, oldest first.
+	pings []int
 }
 
 func (w *watchdog) addReceivers(msgs []raft.Message) {
@@ -45,12 +46,14 @@ func (w *watchdog) largeReceivers() []raft.PeerID {
 	return w.receivers
 }
 
-// sendWhole records a frame that is sent unsplit to a peer of protocol revision 0, and adds a ping to it if one is
-// due.
+// sendWhole records a frame for an old peer (protocol revision 0), which acknowledges data only when pinged. It sets
+// the frame's ping flag if enough bytes have been sent since the last ping.
 func (w *watchdog) sendWhole(f *Outgoing) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.pings) >= maxPings { // flow control keeps a well-behaved peer far below this limit
+	// Stop pinging if too many pings are unanswered. With a well-behaved peer, flow control keeps their number far
+	// lower.
+	if len(w.pings) >= maxPings {
 		f.Flags &^= flagPing
 		return
 	}
@@ -67,8 +70,8 @@ func (w *watchdog) isBusy() bool {
 	return w.partial
 }
 
-// state returns the time since the last pong. For a peer of revision 0, it also returns the size of the oldest
-// unacknowledged frame, in units of LargeBytes.
+// state returns the time since the last pong. For an old peer that can't acknowledge a part of a frame (protocol
+// revision 0), it also returns the size of the oldest unacknowledged frame, in units of LargeBytes.
 func (w *watchdog) state() (silence time.Duration, pieces int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,13 +106,14 @@ func (s *outbound) reportProgress() {
 	}
 }
 
-// slowLinkFactor multiplies Times.Silence for a minute after a stream with large frames has exceeded that timeout. The
-// link may be too slow to carry one piece of a frame within the normal timeout, and then every attempt would fail.
+// slowLinkFactor extends the acknowledgment timeout (Times.Silence) on a link that seems slow. It applies for a minute
+// after a stream with large frames has exceeded the normal timeout. Without it, every attempt to send a large frame
+// over a very slow link would time out.
 const slowLinkFactor = 4
 
-// updateLateAt updates l.lateAt after a pong on a stream that has carried large frames since largeAt. A late pong shows
-// that the link is slow, and keeps the timeout extended. If the frames arrive and no pong is late, the previous stream
-// was broken rather than slow, and the normal timeout is restored.
+// updateLateAt decides, after a pong, whether the link still needs the extended timeout for slow links. A late pong
+// keeps the timeout extended. If large frames have been arriving since largeAt without a late pong, the earlier timeout
+// came from a broken connection, so the normal timeout is restored.
 func (l *lane) updateLateAt(largeAt time.Time, silence time.Duration, partial bool) {
 	switch limit, lateAt := l.t.o.Times.Silence, l.lateAt.Load(); {
 	case silence >= limit:
@@ -131,7 +135,8 @@ func (s *outbound) watch() {
 		if silence >= times.Silence && len(s.watchdog.largeReceivers()) > 0 {
 			l.lateAt.Store(new(time.Now()))
 		}
-		// Wait no longer than times.Orphan, after which a peer of revision 0 ends the stream itself.
+		// Allow extra time for a large frame, but no more than times.Orphan. After that long without a ping, an old
+		// peer (protocol revision 0) closes the stream anyway.
 		left := min(limit+time.Duration(pieces)*times.Ping, times.Orphan) - silence
 		switch {
 		case left <= 0:

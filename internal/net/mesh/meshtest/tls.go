@@ -19,7 +19,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Authority returns the CA that all tests in this process share. It is valid both in real and in virtual time.
+// Authority returns the CA that all tests in this process share. It is valid from 1970, so it also works with the fake
+// clock of testing/synctest.
 var Authority = sync.OnceValues(func() (tls.Certificate, error) {
 	return certificate(nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC)})
