@@ -17,12 +17,14 @@ const (
 
 // Conn is a connection through the network.
 type Conn struct {
-	n      *Network
-	path   path            // the direction from the host that dialed
+	n *Network
+	// path is the direction from the client's host to the server's host.
+	path   path
 	ctx    context.Context // canceled when the connection ends
 	cancel context.CancelFunc
-	held   map[string]bool // the hosts whose data Conn.Hold blocks; guarded by n.mu
-	bytes  atomic.Int64
+	// held is the set of hosts whose outgoing data is blocked on this connection. n.mu guards it.
+	held  map[string]bool
+	bytes atomic.Int64
 }
 
 // segment is data in flight. A segment with nil data marks the end of the connection.
@@ -34,15 +36,15 @@ type segment struct {
 // Reset ends the connection at both ends at once. What is in flight is lost.
 func (c *Conn) Reset() { c.cancel() }
 
-// Hold is like [Network.Hold], but blocks only the data that host from sends over this connection, as when a NAT has
-// forgotten the connection.
+// Hold blocks the data that the given host sends over this one connection, as when a NAT has forgotten the connection.
+// See [Network.Hold].
 func (c *Conn) Hold(from string) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	c.held[from] = true
 }
 
-// Bytes returns how much has arrived, in both directions together.
+// Bytes returns how many bytes the connection has delivered, in both directions together.
 func (c *Conn) Bytes() int64 { return c.bytes.Load() }
 
 func (n *Network) proxy(p path, client net.Conn, dial func() (net.Conn, error)) {
@@ -67,22 +69,25 @@ func (c *Conn) run(client net.Conn, dial func() (net.Conn, error)) {
 	defer c.cancel()
 	defer client.Close()
 	out, back := c.path, path{c.path.to, c.path.from}
-	if !c.travel(out) { // SYN
+	// Simulate the delay of the client's SYN in the TCP handshake.
+	if !c.travel(out) {
 		return
 	}
 	server, err := dial()
-	c.travel(back) // SYN-ACK or RST
+	// Simulate the delay of the server's answer in the TCP handshake: a SYN-ACK, or an RST if the dial failed.
+	c.travel(back)
 	if err != nil {
 		return
 	}
 	defer server.Close()
 	c.carry(out, client, server)
-	c.travel(out) // ACK; the server can't send before it arrives
+	// Simulate the delay of the TCP handshake's final ACK. The server can't send before that arrives.
+	c.travel(out)
 	c.carry(back, server, client)
 	<-c.ctx.Done()
 }
 
-// carry starts to move the bytes of one direction.
+// carry starts the goroutines that copy data from src to dst, with the simulated delay and bandwidth of p.
 func (c *Conn) carry(p path, src, dst net.Conn) {
 	flight := make(chan segment, maxSegments)
 	c.n.wg.Go(func() { c.send(p, src, flight) })
@@ -90,14 +95,17 @@ func (c *Conn) carry(p path, src, dst net.Conn) {
 		defer c.cancel()
 		for s := range flight {
 			if c.await(p, s.arrival) && s.data != nil {
-				n, _ := dst.Write(s.data) // if dst is closed, the opposite direction delivers the close to src
+				// Ignore the error. If dst is closed, the goroutines for the opposite direction notice that, and close
+				// src.
+				n, _ := dst.Write(s.data)
 				c.bytes.Add(int64(n))
 			}
 		}
 	})
 }
 
-// send reads src to its end, as fast as the uplink allows.
+// send reads src until it ends, at the sending host's simulated bandwidth. It puts the data on the channel, stamped
+// with its arrival time.
 func (c *Conn) send(p path, src net.Conn, flight chan<- segment) {
 	defer close(flight)
 	buf := make([]byte, segmentBytes)
@@ -118,11 +126,11 @@ func (c *Conn) send(p path, src net.Conn, flight chan<- segment) {
 	}
 }
 
-// travel waits for as long as a packet that is sent now takes to arrive over p.
+// travel sleeps for the one-way latency of p, and while p is blocked. It returns false if the connection has ended.
 func (c *Conn) travel(p path) bool { return c.await(p, time.Now().Add(c.n.delay(p))) }
 
-// await waits until arrival, and then for as long as p is blocked by Hold. It returns false if the connection has
-// ended.
+// await sleeps until the given arrival time, and then for as long as the direction p is blocked (see [Network.Hold]).
+// It returns false if the connection has ended.
 func (c *Conn) await(p path, arrival time.Time) bool {
 	for c.sleepUntil(arrival) {
 		c.n.mu.Lock()

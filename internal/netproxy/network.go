@@ -35,12 +35,13 @@ type uplink struct {
 type Network struct {
 	wg sync.WaitGroup
 
-	mu        sync.Mutex
-	closed    bool
-	delays    map[path]time.Duration
-	uplinks   map[string]*uplink
-	held      map[path]bool
-	healed    chan struct{} // closed and replaced by Heal
+	mu      sync.Mutex
+	closed  bool
+	delays  map[path]time.Duration
+	uplinks map[string]*uplink
+	held    map[path]bool
+	// healed wakes the blocked connections. Heal closes it, and replaces it with a new channel.
+	healed    chan struct{}
 	listeners []net.Listener
 	conns     []*Conn
 }
@@ -51,12 +52,14 @@ func New() *Network {
 		held: make(map[path]bool), healed: make(chan struct{})}
 }
 
-// Listen returns a loopback address at which host from reaches host to, which listens on target.
+// Listen starts a proxy for the connections from one named host to another, and returns its loopback address. The proxy
+// forwards them to the TCP address target.
 func (n *Network) Listen(from, to, target string) (addr string, err error) {
 	return n.ListenFunc(from, to, func() (net.Conn, error) { return net.Dial("tcp", target) })
 }
 
-// ListenFunc is Listen for a target whose address changes.
+// ListenFunc starts a proxy like [Network.Listen], but calls a function to reach the target, whose address may
+// therefore change.
 func (n *Network) ListenFunc(from, to string, dial func() (net.Conn, error)) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,7 +115,7 @@ func (n *Network) Hold(from, to string) {
 	n.held[path{from, to}] = true
 }
 
-// Heal ends every Hold, also those of single connections.
+// Heal unblocks all traffic that [Network.Hold] or [Conn.Hold] has blocked.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -124,7 +127,7 @@ func (n *Network) Heal() {
 	n.healed = make(chan struct{})
 }
 
-// Conns returns the open connections that host from has made to host to, the oldest first.
+// Conns returns the open connections that the first host has made to the second, oldest first.
 func (n *Network) Conns(from, to string) []*Conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -163,7 +166,7 @@ func (n *Network) delay(p path) time.Duration {
 	return 0
 }
 
-// turnBytes is how much a connection sends over a limited uplink before the next one has its turn.
+// turnBytes is the size of the chunks in which a host's connections share its limited bandwidth, round-robin.
 const turnBytes = 8 << 10
 
 // reserve schedules up to turnBytes on a host's uplink. It returns how many of the bytes it scheduled, and when they
