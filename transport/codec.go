@@ -63,7 +63,7 @@ const (
 	kindAskMembers           = 14
 	kindMembers              = 15
 
-	// The following kinds were added in protocol revision 1.
+	// The following message kinds were added in revision 1 of the wire protocol.
 	kindExtended      = 16 // an extension, followed by the kind and the binary body of the wrapped message
 	kindHello         = 17
 	kindLocated       = 18
@@ -75,7 +75,8 @@ const (
 	kindRelayReply = 22
 	lastKind       = kindRelayReply
 
-	// kindRequest is the first kind for requests of Transport.Call, which are sent separately from messages.
+	// kindRequest is added to a RequestKind to form the kind byte of an encoded request (see Transport.Call). Lower
+	// values are for one-way messages.
 	kindRequest = 64
 )
 
@@ -177,8 +178,8 @@ func decode(b []byte, known *Registry) (raft.Message, error) {
 	return m, nil
 }
 
-// decodeHead checks the version, and the length and checksum of the head. It returns the head and
-// the bytes after it.
+// decodeHead splits an encoded message into its head, which is everything but the log entries, and the rest. It checks
+// the wire version, and the head's length and checksum.
 func decodeHead(b []byte) (head, rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, nil, corrupt("the message is empty")
@@ -199,7 +200,8 @@ func decodeHead(b []byte) (head, rest []byte, err error) {
 	return b[:n:n], b[n+crcBytes:], nil
 }
 
-// decodeEnvelope reads the fields that all kinds have, and returns the rest of the head.
+// decodeEnvelope decodes the fields that every message has: term, cluster, group, sender and receiver. It also returns
+// the body, still encoded.
 func decodeEnvelope(head []byte, known *Registry) (m raft.Message, body []byte, err error) {
 	var ids encodedIDs
 	at := idsAt

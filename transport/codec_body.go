@@ -13,38 +13,57 @@ import (
 // These are the sizes of binary message bodies, without their variable parts. Frequent messages have binary bodies.
 // The others use msgpack maps, to which fields can be added; see codec_control.go.
 const (
-	appendEntriesBytes = 1 + 8 + 8 + 8 + 4 // flags, prev term, prev index, commit, count
-	originBytes        = 4                 // the optional Origin of an AppendEntries or a Heartbeat
-	probeBytes         = 4                 // the optional Probe of an AppendEntries or its reply
-	proposeBytes       = 8 + 8 + 4         // sender, seq, count
-	commandBytes       = 8 + 4             // expected term, bytes; then the data
-	proposeReplyBytes  = 8 + 8 + 4         // sender, seq, count
-	placedBytes        = 8 + 8 + 1         // term, index, refusal
-	installBytes       = 160               // an upper bound for an InstallSnapshot, without its configuration
-	smallBodyBytes     = 128               // an upper bound for any other body
+	// An AppendEntries has flags, the previous term and index, the commit index, and the number of entries.
+	appendEntriesBytes = 1 + 8 + 8 + 8 + 4
+	// originBytes is the size of the optional Origin field, which identifies the leader's group in an AppendEntries or
+	// a Heartbeat.
+	originBytes = 4
+	// probeBytes is the size of the optional Probe field, a number that matches a reply to its AppendEntries.
+	probeBytes = 4
+	// A Propose message begins with a sender ID, a sequence number, and the number of commands.
+	proposeBytes = 8 + 8 + 4
+	// In a Propose message, each command's data is preceded by its expected term and its length.
+	commandBytes = 8 + 4
+	// A ProposeReply begins with the request's sender ID and sequence number, and the number of results.
+	proposeReplyBytes = 8 + 8 + 4
+	// Each result in a ProposeReply has the term and index of the command's entry, and a rejection code.
+	placedBytes  = 8 + 8 + 1
+	installBytes = 160 // an upper bound for an InstallSnapshot, without its configuration
+	// smallBodyBytes is an upper bound for the message bodies that have no size constant of their own.
+	smallBodyBytes = 128
 
 	maxAddrBytes = 256 // limits the leader's address in a heartbeat
 
 	// These flags are in the first byte of a binary body. Unknown flags are ignored.
-	flagReject  = 1  // AppendEntriesReply: Reject is true
-	flagOrigin  = 1  // AppendEntries, Heartbeat: Origin follows the fixed part
-	flagBlocked = 2  // Heartbeat: Blocked is true
-	flagProbe   = 4  // AppendEntries and its reply: Probe is the last field
-	flagLease   = 4  // Heartbeat: the requested Lease follows, in 8 bytes
-	flagFresh   = 8  // Heartbeat: the clock and the index of Fresh follow, in 8 bytes each
-	flagAcked   = 16 // Heartbeat: the incarnation, term and index of Acked follow, in 8 bytes each
-	flagRenew   = 32 // Heartbeat: Renew is true
+	flagReject = 1 // AppendEntriesReply: Reject is true
+	// flagOrigin means that an AppendEntries or a Heartbeat has the optional Origin field after its fixed fields.
+	flagOrigin = 1
+	// flagBlocked encodes Heartbeat.Blocked, which means that the leader can't commit or apply entries.
+	flagBlocked = 2
+	// flagProbe means that an AppendEntries or its reply ends with the optional Probe field.
+	flagProbe = 4
+	// flagLease means that a Heartbeat includes the duration of a requested leader lease, in 8 bytes.
+	flagLease = 4
+	// flagFresh means that the optional field Heartbeat.Fresh is present: a timestamp and a log index, in 8 bytes each.
+	flagFresh = 8
+	// flagAcked means that a Heartbeat includes the follower's last acknowledgment: the ID of its data directory, a
+	// term and an index, in 8 bytes each.
+	flagAcked = 16
+	// flagRenew encodes Heartbeat.Renew, which tells a follower that has lost data to choose a new ID for its data
+	// directory.
+	flagRenew = 32
 	// These flags belong to a HeartbeatReply.
 	flagDiskFull = 1
 	flagNoRoom   = 2
 	flagLeased   = 4
-	flagClock    = 16 // Clock is the last field, in 8 bytes
-	flagLacks    = 32
-	// flagIncarnation is set in an AppendEntriesReply or a HeartbeatReply if Incarnation follows the fixed part, in 8
-	// bytes.
+	// flagClock means that a HeartbeatReply ends with the follower's timestamp, in 8 bytes.
+	flagClock = 16
+	flagLacks = 32
+	// flagIncarnation means that an AppendEntriesReply or a HeartbeatReply has the 8-byte ID of the sender's data
+	// directory after its fixed fields.
 	flagIncarnation = 8
-	// These flags encode the kind of a forwarded command in the top bits of its length. The length is at most
-	// raft.MaxFrameData, which leaves them free.
+	// These flags encode the kind of a forwarded command in the top bits of its length field. Those bits are otherwise
+	// unused, because a length is at most raft.MaxFrameData.
 	flagRestore = 1 << 31
 	flagSession = 1 << 30
 )
@@ -139,7 +158,7 @@ func appendBody(dst []byte, body raft.Body) []byte {
 		dst = le.AppendUint64(dst, uint64(b.Received))
 		dst = appendOptional64(le.AppendUint64(dst, uint64(b.Match)), b.Incarnation)
 		return appendOptional64(dst, b.Clock)
-	case *message.Relay: // it has the layout of an AppendEntries
+	case *message.Relay:
 		return appendBody(dst, &message.AppendEntries{Prev: b.Prev, Entries: b.Entries})
 	case *message.Propose:
 		return appendPropose(dst, b)
@@ -164,7 +183,7 @@ func appendOptional(dst []byte, n uint32) []byte {
 	return binary.LittleEndian.AppendUint32(dst, n)
 }
 
-// appendOptional64 is like appendOptional, for a number of 8 bytes.
+// appendOptional64 appends n in 8 bytes, unless it is 0. The caller sets a flag that says whether the field is present.
 func appendOptional64(dst []byte, n uint64) []byte {
 	if n == 0 {
 		return dst
@@ -209,7 +228,8 @@ func appendProposeReply(dst []byte, b *message.ProposeReply) []byte {
 	return dst
 }
 
-// decodeBody decodes the body of a message of the given kind and term. frames is the bytes after the message's head.
+// decodeBody decodes the body of a message of the given kind and term. The frames argument holds the encoded log
+// entries, if any.
 func decodeBody(kind byte, body, frames []byte, term raft.Term) (raft.Body, error) {
 	if kind == kindAppendEntries {
 		return decodeAppendEntries(body, frames, term)
@@ -301,7 +321,9 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 	last := a.Prev
 	for i := range a.Entries {
 		e, n, err := raft.DecodeFrame(frames)
-		if errors.Is(err, raft.ErrFormat) { // a sender must never use an entry kind that the receiver does not understand
+		// Treat an unknown entry kind as corruption, because a sender must use only kinds that the receiver
+		// understands.
+		if errors.Is(err, raft.ErrFormat) {
 			return nil, corrupt("entry after %v is of an unknown kind", last)
 		}
 		if err != nil {
@@ -394,7 +416,7 @@ func (r *reader) uint64() uint64 {
 	return 0
 }
 
-// optional reads what appendOptional wrote.
+// optional reads a uint32 if the given bit is set in flags, and otherwise returns 0.
 func (r *reader) optional(flags, bit byte) uint32 {
 	if flags&bit == 0 {
 		return 0
@@ -402,7 +424,7 @@ func (r *reader) optional(flags, bit byte) uint32 {
 	return r.uint32()
 }
 
-// optional64 reads what appendOptional64 wrote.
+// optional64 reads a uint64 if the given bit is set in flags, and otherwise returns 0.
 func (r *reader) optional64(flags, bit byte) uint64 {
 	if flags&bit == 0 {
 		return 0

@@ -13,7 +13,8 @@ import (
 // maxInstallBytes applies to InstallSnapshot and Members, which contain a configuration.
 const (
 	maxControlBytes = 512
-	maxReportBytes  = 8 << 10 // a Report contains labels and a schema
+	// maxReportBytes limits a message.Report, which needs space for a member's labels and its command schema.
+	maxReportBytes  = 8 << 10
 	maxInstallBytes = 64 << 10
 
 	maxFiles = 1 << 20 // limits the number of files in a snapshot
@@ -49,7 +50,8 @@ type wireTimeoutNow struct {
 type wireAskMembers struct {
 	Newest uint64 `codec:"newest,omitempty"`
 	Addr   string `codec:"addr,omitempty"`
-	Locate uint64 `codec:"locate,omitempty"` // if not 0, the message is a Locate with this ID
+	// Locate, if not 0, marks the message as a message.Locate (an address probe), and is the ID of that probe.
+	Locate uint64 `codec:"locate,omitempty"`
 }
 
 type wireHello struct {
@@ -177,7 +179,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	}
 	out := make([]byte, 0, 64)
 	if err := codec.NewEncoderBytes(&out, msgpackHandle).Encode(w); err != nil {
-		return dst // can't happen for the types above; an empty body does not decode
+		// Encoding the wire structs can't fail. If it did, the receiver would reject the empty body.
+		return dst
 	}
 	return append(dst, out...)
 }
@@ -278,8 +281,8 @@ func decodeReport(body []byte) (raft.Body, error) {
 	}, nil
 }
 
-// decodeInstallSnapshot accepts only a snapshot of at least one entry, with a valid configuration
-// that is not newer than its last entry.
+// decodeInstallSnapshot decodes and validates an InstallSnapshot. The snapshot must cover at least one entry, and have
+// a valid configuration whose index is at most the snapshot's last index.
 func decodeInstallSnapshot(body []byte) (raft.Body, error) {
 	var w wireInstallSnapshot
 	err := decodeMapUpTo(maxInstallBytes, body, &w, &w.LastTerm, &w.LastIndex, &w.ConfigurationIndex,

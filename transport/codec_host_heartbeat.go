@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	bucketsBytes          = 4 * message.DigestBuckets
-	maxHostHeartbeatBytes = 4 << 10 // leaves space for the buckets, and for fields of later releases
+	bucketsBytes = 4 * message.DigestBuckets
+	// maxHostHeartbeatBytes limits an encoded HostHeartbeat. It leaves space for the optional Buckets array, and for
+	// fields that later releases may add.
+	maxHostHeartbeatBytes = 4 << 10
 )
 
 type wireHostHeartbeat struct {
@@ -42,7 +44,7 @@ func hostHeartbeatToWire(b *message.HostHeartbeat) *wireHostHeartbeat {
 	return w
 }
 
-// hostHeartbeatBytes bounds the body of a Host heartbeat.
+// hostHeartbeatBytes returns an upper bound on the encoded size of b.
 func hostHeartbeatBytes(b *message.HostHeartbeat) int {
 	n := 2*smallBodyBytes + len(b.Addr)
 	if b.Buckets != nil {
@@ -73,8 +75,8 @@ func decodeHostHeartbeat(body []byte) (raft.Body, error) {
 	return b, nil
 }
 
-// supportFields encodes or decodes the Support in the extension of a heartbeat or its reply. A member that is not in
-// a Host omits these fields, unless other fields follow them.
+// supportFields encodes or decodes the heartbeat fields with which a leader and a follower agree to rely on
+// process-level heartbeats. A standalone member does not use these fields, and omits them unless other fields follow.
 func supportFields(f *fields, b *message.Support, moreFollows bool) {
 	if b.Run == 0 && !f.reading && !moreFollows {
 		return

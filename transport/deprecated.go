@@ -16,7 +16,7 @@ const (
 	MaxRequestFrameBytes = MaxEncodedRequestBytes
 )
 
-// Call says between which members a request goes, and where its reply is put.
+// Call identifies the sender and the receiver of a request, and provides a buffer for the reply.
 //
 // Deprecated: Use [Request].
 type Call struct {
@@ -24,7 +24,8 @@ type Call struct {
 	Group   raft.GroupID
 	From    raft.PeerID
 	To      raft.PeerID
-	Into    []byte // see Request.ReplyBuffer
+	// Into is an optional buffer for the reply, like Request.ReplyBuffer.
+	Into []byte
 }
 
 // Sizer reports the size of the largest message that a transport carries.
@@ -43,8 +44,8 @@ type Releaser interface{ Release(reply []byte) }
 // Deprecated: Use [Registry.StreamBroken].
 func (r *Registry) Broken(from raft.PeerID) { r.StreamBroken(from) }
 
-// fetchServer is the earlier form of [Server]. Handlers that implement it still compile, so they must still be
-// called.
+// fetchServer is the [Server] interface of earlier releases. It is still supported, because a handler with the old
+// method signature would otherwise compile, but silently get no requests.
 type fetchServer interface {
 	Serve(ctx context.Context, from raft.PeerID, request []byte) ([]byte, error)
 }

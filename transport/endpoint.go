@@ -52,7 +52,9 @@ func (e *endpoint) Send(addr string, msgs []raft.Message) {
 		}
 		for n, c := range copies {
 			if n > 0 {
-				b = bytes.Clone(b) // Decode hands out parts of b, so copies must not share it
+				// Give a duplicated message its own bytes, because a decoded message refers to the buffer that it came
+				// from.
+				b = bytes.Clone(b)
 			}
 			l.push(now, msgs[i].From, b, c)
 		}
@@ -82,7 +84,7 @@ func (e *endpoint) Close() error {
 	return nil
 }
 
-// link returns the link to addr, which it starts if it is new. It returns nil once the endpoint is
+// link returns the simulated connection to addr, and creates it on first use. It returns nil once the endpoint is
 // closed.
 func (e *endpoint) link(addr string) *link {
 	e.linksMu.Lock()
@@ -104,15 +106,18 @@ func (e *endpoint) link(addr string) *link {
 type link struct {
 	net   *Network
 	route route
-	wake  chan struct{} // wakes run after a change
+	// wake signals the delivery goroutine that messages were queued, or that the link broke.
+	wake chan struct{}
 
 	mu       sync.Mutex
 	inFlight parcels
-	bytes    int       // the total size of inFlight
-	seq      uint64    // the sequence number of the last message pushed
-	last     time.Time // the arrival time of the last message that is not reordered
-	senders  map[raft.PeerID]bool
-	broken   bool // the link broke, and the receiver has not been notified yet
+	bytes    int // the total size of inFlight
+	// seq numbers the queued messages, so that those with equal arrival times stay in order.
+	seq uint64
+	// last is the arrival time of the latest in-order message. The next in-order message must not arrive earlier.
+	last    time.Time
+	senders map[raft.PeerID]bool
+	broken  bool // the link broke, and the receiver has not been notified yet
 }
 
 func (l *link) signal() {
@@ -142,7 +147,8 @@ func (l *link) takeBreak() bool {
 
 // reportBreak notifies the receiver that the link has ended, unless a partition prevents that.
 func (l *link) reportBreak() {
-	l.mu.Lock() // a concurrent Send may still be adding to l.senders
+	// Copy l.senders under the lock, because a concurrent Send may still be adding to it.
+	l.mu.Lock()
 	senders := slices.Sorted(maps.Keys(l.senders))
 	l.mu.Unlock()
 	if to, open := l.net.open(l.route); open {

@@ -9,7 +9,7 @@ import (
 // maxKnownSenders bounds the ids of senders that a [Registry] remembers.
 const maxKnownSenders = 4096
 
-// encodedIDs are the ids in the head of a message, not validated yet.
+// encodedIDs holds the raw cluster, group, sender and receiver IDs of a received message, before validation.
 type encodedIDs struct{ cluster, group, from, to []byte }
 
 // copyTo validates the ids and stores them in m. They share one string, so that only one allocation is needed.
@@ -32,8 +32,8 @@ func (ids *encodedIDs) copyTo(m *raft.Message, forAnybody bool) error {
 // earlier messages, so they are neither allocated nor validated again.
 func (r *Registry) Decode(b []byte) (raft.Message, error) { return decode(b, r) }
 
-// lookUp stores interned copies of the ids in m, and returns true, if they name a registered member and a valid
-// sender. r may be nil.
+// lookUp sets m's cluster, group, sender and receiver to interned strings, which avoids allocations. It returns false
+// if the receiver is not registered, the sender's ID is invalid, or r is nil.
 func (r *Registry) lookUp(ids *encodedIDs, m *raft.Message) bool {
 	if r == nil {
 		return false

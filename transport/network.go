@@ -48,10 +48,12 @@ type stream struct {
 type Link struct {
 	Drop      float64
 	Duplicate float64
-	Reorder   float64 // a reordered message is delayed, so that later messages overtake it
-	DelayMin  time.Duration
-	DelayMax  time.Duration // delays are uniform from DelayMin to DelayMax, and preserve the order
-	Cut       bool          // all messages are lost, including those in flight
+	// Reorder is the probability that a message gets an extra delay, so that later messages overtake it.
+	Reorder  float64
+	DelayMin time.Duration
+	DelayMax time.Duration // delays are uniform from DelayMin to DelayMax, and preserve the order
+	// Cut makes the link lose all messages, including those already in flight.
+	Cut bool
 }
 
 // NetworkStats counts messages.
@@ -147,7 +149,7 @@ func (n *Network) open(r route) (*endpoint, bool) {
 	return e, e != nil && n.sides[r.from] == n.sides[r.to] && !n.links[r].Cut
 }
 
-// delivery is what happens to one copy of a message.
+// delivery holds the simulated delay for one copy of a message, and whether later messages may overtake it.
 type delivery struct {
 	delay     time.Duration
 	reordered bool

@@ -21,7 +21,8 @@ type Registry struct {
 	cluster  string
 	members  map[raft.GroupID]*registration
 	watchers map[raft.GroupID]*registration // the members whose handlers implement one of the watcher interfaces
-	senders  map[raft.PeerID]raft.PeerID    // interned sender ids; see lookUp
+	// senders interns the IDs of remote members, so that decoding a message need not allocate them.
+	senders map[raft.PeerID]raft.PeerID
 }
 
 type registration struct {
@@ -29,14 +30,16 @@ type registration struct {
 	handler  Handler
 	requests requestCounts
 
-	// mu is held for reading during calls of Receive and of the watcher methods, and for writing while ended is set.
-	// Once end has the lock, no such call is in progress, and none will begin.
+	// mu is read-locked during calls of the handler, except for Serve. Unregistering takes the write lock to set
+	// reg.ended. After that, no such call is in progress, and none will begin.
 	mu    sync.RWMutex
 	ended bool
 
-	serving sync.WaitGroup  // counts calls of the handler's Serve; none begins once ended is set
-	ctx     context.Context // canceled by end, to stop the calls of Serve
-	cancel  context.CancelFunc
+	// serving counts the running calls of the handler's Serve method, so that Unregister can wait for them.
+	serving sync.WaitGroup
+	// ctx is canceled when the member is unregistered, which cancels the requests that it is serving.
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 // Pin sets the cluster that all members must belong to. By default, the first registered member sets it. The error
@@ -59,8 +62,8 @@ func (r *Registry) pin(cluster string) error {
 	return nil
 }
 
-// Cluster returns the cluster that the registry is pinned to. It returns false if there is none
-// yet.
+// Cluster returns the cluster that all registered members must belong to. It returns false until [Registry.Pin] or the
+// first registration has set it.
 func (r *Registry) Cluster() (string, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

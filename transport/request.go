@@ -52,7 +52,7 @@ type Request struct {
 	ReplyBuffer []byte
 }
 
-// RequestKind says which part of a member a request is for.
+// RequestKind says what a request asks for: a snapshot chunk, an admin operation, or to join a group.
 type RequestKind uint8
 
 const (
@@ -94,11 +94,11 @@ const MaxEncodedRequestBytes = minBytes + 4*raft.MaxIDBytes + MaxRequestBytes
 
 // EncodeRequest returns the request's encoding. An error wraps [raft.ErrTooLarge].
 func EncodeRequest(r *Request) ([]byte, error) {
-	// A request is encoded like a message in term 0, whose kind is kindRequest plus r.Kind.
 	if len(r.Body) > MaxRequestBytes {
 		return nil, fmt.Errorf("%w: request of %d bytes, at most %d are allowed", raft.ErrTooLarge,
 			len(r.Body), MaxRequestBytes)
 	}
+	// A request has the same wire layout as a message, with term 0 and a kind byte of kindRequest + r.Kind.
 	n := minBytes + len(r.Cluster) + len(r.Group) + len(r.From) + len(r.To) + len(r.Body)
 	b := append(make([]byte, 0, n), WireVersion, kindRequest+byte(r.Kind), 0, 0, 0, 0)
 	b = binary.LittleEndian.AppendUint64(b, 0)
@@ -201,9 +201,11 @@ func (reg *registration) serve(ctx context.Context, server Server, req *Request)
 	return reply, release, nil
 }
 
-// enter registers a call of the handler's Serve, which the caller ends with reg.serving.Done. It returns false once
-// the member is unregistered. The lock is not held during Serve, which may take long: an Unregister that waited for
-// the lock would block the delivery of messages.
+// enter registers a call of the handler's Serve method, or returns false if the member is unregistered. The caller must
+// call reg.serving.Done afterwards.
+//
+// Serve may take long, so it must not run under reg.mu. An Unregister that waited for that lock would block the
+// delivery of messages.
 func (reg *registration) enter() bool {
 	reg.mu.RLock()
 	defer reg.mu.RUnlock()

@@ -55,7 +55,7 @@ type Transport interface {
 	Close() error
 }
 
-// Member names a member that receives messages.
+// Member identifies a local member of a Raft group, for which a [Handler] is registered.
 type Member struct {
 	Cluster string
 	Group   raft.GroupID
@@ -109,7 +109,7 @@ type Connector interface {
 // express: commands submitted on a follower, sessions, backups restored into the group, and leases. Otherwise they
 // would wait for a reply that never comes.
 type Foreign interface {
-	// Library returns the name of the other library.
+	// Library returns the name of the Raft library whose protocol the transport speaks.
 	Library() string
 	// CheckPeer returns an error if the protocol can't represent p. Such a peer can't become a member, because a
 	// configuration that contains it could not be sent.
