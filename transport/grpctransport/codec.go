@@ -14,8 +14,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Only this file and pieces.go import the packages encoding and mem, which gRPC calls
-// experimental.
+// gRPC marks its packages "encoding" and "mem" as experimental, so their use is confined to this file and pieces.go.
 
 // request is an encoded [transport.Request].
 type request struct{ wire []byte }
@@ -28,8 +27,8 @@ func (r *request) read(data mem.BufferSlice) error {
 	return nil
 }
 
-// replyOut is a reply that is being sent, without a copy. It is also the mem.BufferPool to which
-// gRPC returns the reply's memory.
+// replyOut passes a reply to gRPC without copying it. It implements mem.BufferPool only to learn when gRPC has finished
+// with the reply's memory.
 type replyOut struct {
 	reply   []byte
 	release func()
@@ -42,7 +41,8 @@ func (s *replyOut) Put(*[]byte) {
 	close(s.sent)
 }
 
-// isCopied reports whether gRPC copies the reply, because it is small, and so never calls Put.
+// isCopied reports whether the reply is too small for gRPC's buffer pooling. gRPC copies such a reply, and never calls
+// s.Put to signal that it was sent.
 func (s *replyOut) isCopied() bool { return mem.IsBelowBufferPoolingThreshold(cap(s.reply)) }
 
 // Get implements mem.BufferPool. gRPC never calls it for this pool.
@@ -54,8 +54,8 @@ func (*replyOut) Get(length int) *[]byte {
 // replyIn is a received reply. It is copied once, into buffer if that is large enough.
 type replyIn struct{ buffer, reply []byte }
 
-// codec turns frames into gRPC messages, and leaves everything else to protobuf's codec. So the
-// transport's own server can use it for health checks, too.
+// codec is the gRPC codec for this transport's frames. It delegates all other types to the protobuf codec, so that the
+// same server can also answer health checks.
 type codec struct{}
 
 // Register the codec globally, so that an application's server finds it by name. Forcing the codec on that server
@@ -66,7 +66,7 @@ func init() { encoding.RegisterCodecV2(codec{}) }
 func callCodec() grpc.CallOption     { return grpc.ForceCodecV2(codec{}) }
 func serverCodec() grpc.ServerOption { return grpc.ForceServerCodecV2(codec{}) }
 
-// usesCodec reports whether the server that received the stream uses the codec.
+// usesCodec reports whether the gRPC server uses this package's codec for the stream, and has not forced another one.
 func usesCodec(stream grpc.ServerStream) bool {
 	var p grpc.PreparedMsg
 	return p.Encode(stream, &mesh.Outgoing{}) == nil

@@ -9,7 +9,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// callBytes is the assumed size of a health check on the wire, including its headers.
+// callBytes estimates the size of a health check request, including headers. After reading one, the server releases
+// this many bytes of the connection's buffer limit.
 const callBytes = 256
 
 // healthDesc returns the standard health service, with two additions: it authenticates the client
@@ -35,7 +36,9 @@ func (t *Transport) healthDesc() *grpc.ServiceDesc {
 			}
 			ctx, cancel := context.WithCancel(stream.Context())
 			defer cancel()
-			defer context.AfterFunc(t.mesh.Serving(), cancel)() // a watch must not hold up GracefulStop
+			// End the health Watch stream when the transport stops serving. GracefulStop would otherwise wait for it
+			// forever.
+			defer context.AfterFunc(t.mesh.Serving(), cancel)()
 			return s.Handler(srv, timedStream{contextStream{stream, ctx}, t})
 		}
 	}

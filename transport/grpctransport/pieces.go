@@ -14,13 +14,16 @@ import (
 // connection. A large frame is therefore sent in pieces, which the receiver acknowledges. Unlike counting bytes at
 // the socket, this measures progress from end to end, through any proxy.
 
-// pieceBytes is the size of each piece but the last. A piece and its headers fit into two HTTP/2 frames.
+// pieceBytes is the size of the pieces into which a large frame is split. A piece and its headers fit into two HTTP/2
+// frames.
 const pieceBytes = mesh.LargeBytes
 
 // These frame flags are specific to this transport. Package mesh defines the others.
 const (
-	flagPiece     = 8  // the frame contains a piece of a larger frame instead of messages
-	flagLastPiece = 16 // set together with flagPiece on the final piece
+	// flagPiece marks a gRPC message that carries one piece of a large frame, instead of complete Raft messages.
+	flagPiece = 8
+	// flagLastPiece is set, in addition to flagPiece, on the final piece of a split frame.
+	flagLastPiece = 16
 )
 
 // piece is a part of an encoded frame, to be sent.
@@ -53,7 +56,8 @@ type assembly struct {
 	frame  *mesh.Incoming
 	reader mem.Reader
 	pieces mem.BufferSlice // the pieces of the current frame received so far
-	kept   int             // the total size of pieces
+	// kept is how many bytes of the current frame have been received so far.
+	kept int
 }
 
 func (a *assembly) isPartial() bool { return len(a.pieces) > 0 }
@@ -89,8 +93,9 @@ func (a *assembly) decode(data mem.BufferSlice) error {
 	return a.frame.Decode(&a.reader, data.Len())
 }
 
-// keep appends a piece, without its header, to a.pieces. It normally retains gRPC's buffers. It copies a piece that
-// arrived in more than the usual two buffers, which would pin more memory than they have data.
+// keep stores one piece of a large frame, without the piece's header. It normally retains gRPC's buffers instead of
+// copying. If the piece is spread over more than two buffers, it copies the data, because retaining partly filled
+// buffers would waste memory.
 func (a *assembly) keep(data mem.BufferSlice) {
 	if len(data) > 2 || data[0].Len() <= mesh.FrameHeadBytes {
 		data = mem.BufferSlice{data.MaterializeToBuffer(mem.DefaultBufferPool())}

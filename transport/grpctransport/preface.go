@@ -32,8 +32,8 @@ func (d sniffingCredentials) Clone() credentials.TransportCredentials {
 	return sniffingCredentials{d.TransportCredentials.Clone(), d.t}
 }
 
-// sniffedConn checks that a connection begins with the HTTP/2 preface. It counts all later bytes as pending until
-// gRPC has assembled a complete message from them.
+// sniffedConn checks that an incoming connection begins with the HTTP/2 preface. It also counts the bytes that it reads
+// against the connection's memory limit for partly received messages.
 type sniffedConn struct {
 	net.Conn
 	t    *Transport
@@ -62,10 +62,12 @@ func (c *sniffedConn) Read(b []byte) (int, error) {
 	return n, problem
 }
 
-// dialedConn detects a peer that runs tcptransport, for which gRPC would only report a frame that is too large.
+// dialedConn returns a clear error if the peer uses tcptransport instead of gRPC. gRPC itself would report a misleading
+// "frame too large".
 type dialedConn struct {
 	net.Conn
-	checked bool // the first bytes have been checked; used only by Read
+	// checked is true once Read has compared the peer's first bytes with the tcptransport preface. Only Read uses it.
+	checked bool
 }
 
 // Read implements [net.Conn].

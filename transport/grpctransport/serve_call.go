@@ -49,7 +49,8 @@ func (t *Transport) sendReply(ctx context.Context, stream grpc.ServerStream, r *
 	case <-ctx.Done():
 	}
 	if stream.Context().Err() == nil && t.mesh.Context().Err() == nil {
-		t.connOf(ctx).Abort() // otherwise gRPC would retain the reply for as long as the connection lasts
+		// The peer is not reading the reply. Close the connection, which is the only way to make gRPC free the reply.
+		t.connOf(ctx).Abort()
 	}
 	return status.Error(codes.DeadlineExceeded, "the reply was not read in time")
 }

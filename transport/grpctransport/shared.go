@@ -47,8 +47,8 @@ func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
 	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
 }
 
-// prepared is a context key that marks raft's streams on a server created with [ServerOptions]. It is checked because
-// a server without those options would seem to work until the first large message.
+// prepared is a context key that proves that the gRPC server was created with [ServerOptions]. Streams without it are
+// rejected, because a server without those options would seem to work until the first large message.
 type prepared struct{}
 
 func markPrepared(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
@@ -59,7 +59,7 @@ func markPrepared(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo
 	return handler(srv, stream)
 }
 
-// contextStream is a stream with another context.
+// contextStream wraps a gRPC stream to override its context.
 type contextStream struct {
 	grpc.ServerStream
 	ctx context.Context

@@ -27,12 +27,12 @@ type Transport struct {
 
 var _ transport.Transport = (*Transport)(nil)
 
-// Listen starts a transport on a TCP address, host:port. With port 0 the system picks one:
-// [Transport.Addr] returns it. The transport also serves the standard gRPC health service.
+// Listen starts a transport on a TCP address, host:port. With port 0 the system picks one: [Transport.Addr] returns it.
+// The transport also serves the standard gRPC health service.
 //
-// An address without a host, such as ":7000", listens on all interfaces. Peers can't dial it, so
-// use [WithAdvertise] as well. Otherwise a peer still finds this process by the group's
-// configuration, but reconnects later after a restart; a warning is logged.
+// An address without a host, such as ":7000", listens on all interfaces. Peers can't dial it, so use [WithAdvertise] as
+// well. Without that option, Listen logs a warning. Peers can still use the address in the group's configuration, but
+// they take longer to reconnect after this process restarts.
 func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	t := &Transport{o: newOptions(opts)}
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
@@ -61,8 +61,8 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 		t.mesh.Spawn(t.listen)
 	} else {
 		t.listener = sharedListener{listener, sync.OnceFunc(func() { t.mesh.Spawn(t.leaveServer) })}
-		// Don't use Spawn, because Close would then wait for Serve. During GracefulStop, Serve waits for the
-		// application's calls.
+		// Use a plain goroutine, which Transport.Close does not wait for. During GracefulStop, grpc.Server.Serve
+		// returns only after the application's own calls have finished.
 		go t.listen()
 	}
 	return t, nil
