@@ -15,14 +15,16 @@ import (
 // ends see the other's preface and can report the mismatch of transports.
 var protocols = []string{"jraft-tcp", "h2"}
 
-// carrier implements [mesh.Carrier] with plain connections.
+// carrier implements [mesh.Carrier] directly on a net.Conn, with optional TLS.
 type carrier struct{ o *mesh.Options }
 
 // dialed is an outgoing connection.
 type dialed struct {
-	socket   net.Conn
-	spool    *spool    // between TLS and the socket; nil without TLS
-	w        io.Writer // the socket, or TLS
+	socket net.Conn
+	// spool buffers encrypted bytes between the TLS layer and the socket. It is nil without TLS.
+	spool *spool
+	// w is the TLS connection, or the socket itself if TLS is off.
+	w        io.Writer
 	r        reader
 	greeting mesh.Greeting
 	unwatch  func() bool

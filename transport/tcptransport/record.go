@@ -28,8 +28,10 @@ const (
 
 // The kinds of records. The numbers are part of the wire format, and are never reused.
 const (
-	kindHello   = 1 // the handshake header, as alternating key and value strings
-	kindRefusal = 2 // a reason and an error text, as strings; ends its call, or else the connection
+	kindHello = 1 // the handshake header, as alternating key and value strings
+	// A kindRefusal record carries an error as two strings, a reason code and a text. It fails the call whose ID it
+	// has, or the whole connection if the ID is 0.
+	kindRefusal = 2
 	kindFrame   = 3
 	kindEnd     = 4 // the orderly end of a stream, after all its frames
 	kindRequest = 5
@@ -38,10 +40,12 @@ const (
 	kindReply   = 8 // the last part of a reply
 )
 
-// These are the sizes of read buffers, and of the records' contents. Every record except a frame must fit into the
-// buffer that it is read into.
+// These are the sizes of the read buffers, and the limits on record payloads. A record must fit into the read buffer,
+// unless it is a kindFrame record, which carries Raft messages.
 const (
-	helloBufferBytes = 4 << 10 // the only buffer that an unauthenticated client gets
+	// helloBufferBytes is the size of the read buffer for the handshake. A client gets a larger buffer only after it
+	// has authenticated.
+	helloBufferBytes = 4 << 10
 	dataBufferBytes  = 128 << 10
 
 	maxStringBytes = 2 << 10
@@ -61,7 +65,7 @@ func emptyBuffer(room int) *[]byte {
 	return b
 }
 
-// head is the beginning of a record.
+// head is the fixed-size header that precedes each record's payload on the wire.
 type head struct {
 	kind   byte
 	call   uint32
@@ -135,7 +139,7 @@ func decodeRefusal(b []byte) error {
 	return fmt.Errorf("refused by the peer: %s", fields[1])
 }
 
-// appendString appends a uint16 length and that many bytes. It cuts off a long string.
+// appendString appends s with a uint16 length prefix. It truncates s to maxStringBytes.
 func appendString(b []byte, s string) []byte {
 	s = s[:min(len(s), maxStringBytes)]
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(s))), s...)
@@ -196,8 +200,8 @@ func (r reader) record() (head, []byte, error) {
 	return h, payload, err
 }
 
-// expect returns the payload of the next record, which must be of that kind. If the peer sent a refusal instead,
-// expect returns it as an error.
+// expect returns the payload of the next record, which must have the given kind. If the peer sent an error record
+// instead, expect returns that error.
 func (r reader) expect(kind byte) ([]byte, error) {
 	h, payload, err := r.record()
 	switch {
@@ -211,7 +215,8 @@ func (r reader) expect(kind byte) ([]byte, error) {
 	return payload, nil
 }
 
-// hello reads the preface and the header. It fails at the first wrong byte of the preface.
+// hello reads the peer's side of the handshake: the magic bytes, the version and the header. It fails at the first
+// wrong magic byte, without waiting for more data.
 func (r reader) hello() (mesh.Header, error) {
 	for i := range len(mesh.TCPPreface) {
 		b, err := r.Peek(i + 1)

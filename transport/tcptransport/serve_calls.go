@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
-// callServer is the accepting end of a connection for calls.
+// callServer serves the requests of Transport.Call that arrive on one incoming connection.
 type callServer struct {
 	*accepted
 	t       *Transport
@@ -19,7 +19,6 @@ type callServer struct {
 	cancels map[uint32]context.CancelFunc
 }
 
-// serveCalls serves requests until the connection ends.
 func (t *Transport) serveCalls(c *accepted) error {
 	// Allow twice MaxCalls, because calls that the peer has canceled may still be finishing.
 	s := &callServer{accepted: c, t: t, room: make(chan struct{}, 2*mesh.MaxCalls),
@@ -27,7 +26,8 @@ func (t *Transport) serveCalls(c *accepted) error {
 	ctx, cancel := context.WithCancel(t.mesh.Context())
 	defer cancel()
 	for {
-		c.timeout.Reset(2 * t.o.Times.Idle) // if the peer is alive, it closes an idle connection before this timeout
+		// Close the connection if no request arrives for twice the idle time. A live peer would have closed it by then.
+		c.timeout.Reset(2 * t.o.Times.Idle)
 		h, err := c.r.head()
 		if err != nil {
 			return err
@@ -59,7 +59,8 @@ func (s *callServer) find(call uint32) context.CancelFunc {
 
 // start serves a request in a goroutine of its own.
 func (s *callServer) start(ctx context.Context, call uint32, request []byte) error {
-	remote, err := s.t.mesh.Authenticate(s.greeting, s.socket) // check again, because the certificate may have expired
+	// Authenticate every request, because the peer's certificate may have expired since the handshake.
+	remote, err := s.t.mesh.Authenticate(s.greeting, s.socket)
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,9 @@ func (s *callServer) answer(ctx context.Context, r *mesh.Remote, call uint32, re
 		return s.write(ctx, appendRecord(*b, kindReply, call, reply))
 	}
 	if err := s.t.mesh.ServeCall(ctx, r, request, send); err != nil {
-		_ = s.write(ctx, appendRefusal(nil, call, err)) // if this fails, the call was canceled or the connection is broken
+		// Send the error to the caller. If that fails, nobody is waiting: the call was canceled, or the connection is
+		// broken.
+		_ = s.write(ctx, appendRefusal(nil, call, err))
 	}
 }
 

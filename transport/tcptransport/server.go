@@ -33,18 +33,22 @@ func (t *Transport) accept() {
 
 // accepted is an incoming connection.
 type accepted struct {
-	socket   *mesh.Conn
-	w        io.Writer // the socket, or TLS
+	socket *mesh.Conn
+	// w is the TLS connection, or the socket itself if TLS is off.
+	w        io.Writer
 	r        reader
 	greeting mesh.Greeting
-	timeout  *time.Timer // closes the socket; not every net.Conn has deadlines
+	// timeout closes the socket when it fires. It replaces SetDeadline, which not every net.Conn supports.
+	timeout *time.Timer
 }
 
-// serve serves a connection, and closes it.
+// serve does the handshake on an incoming connection, handles its messages or requests, and then closes it.
 func (t *Transport) serve(socket *mesh.Conn) {
 	defer socket.Close()
 	defer context.AfterFunc(t.mesh.Context(), socket.Abort)()
-	_ = socket.SetDeadline(time.Time{}) // a multiplexer may have left a deadline set
+	// Clear any deadline that the application's listener has set, for instance while detecting the protocol on a shared
+	// port.
+	_ = socket.SetDeadline(time.Time{})
 	c := &accepted{socket: socket, w: socket,
 		timeout: time.AfterFunc(2*t.o.Times.Connect, socket.Abort)}
 	defer c.timeout.Stop()

@@ -6,18 +6,21 @@ import (
 	"sync"
 )
 
-// sealBytes is how much is encrypted for one write to the socket.
+// sealBytes is the largest number of bytes to encrypt for one write to the socket.
 const sealBytes = 128 << 10
 
-// spool is the connection underneath TLS. Once holds is set, it buffers the encrypted bytes until the stream takes
-// them and writes them to the socket. This lets a stream write without blocking, since a TLS connection itself does
-// not survive a partial write. It also combines several TLS records into one system call.
+// spool sits between a TLS connection and its socket. After the handshake it buffers the encrypted bytes, and the
+// sender writes them to the socket itself. That allows non-blocking writes, which a tls.Conn can't do because a partial
+// write breaks it. It also combines several TLS records into one system call.
 type spool struct {
 	net.Conn
-	holds bool // Write buffers instead of writing; set once, after the handshake
+	// holds makes Write buffer the data instead of sending it. It is set once, after the handshake.
+	holds bool
 
-	mu   sync.Mutex // needed because TLS also writes alerts and key updates during Read
-	held *[]byte    // the buffered bytes, from the pool buffers, or nil
+	// mu guards the buffer. The reading goroutine writes too, because TLS sends alerts and key updates during Read.
+	mu sync.Mutex
+	// held is a pooled buffer with the encrypted bytes that have not been sent yet, or nil.
+	held *[]byte
 }
 
 // Write implements [net.Conn].

@@ -10,8 +10,8 @@ import (
 // nonBlockingWriter returns a function that writes as many bytes as the socket accepts without blocking, and returns
 // their number. The function ignores errors, which the next ordinary write reports.
 //
-// The result is nil unless conn is exactly a TCP or Unix socket of the standard library. A type that embeds such a
-// socket also has its SyscallConn method, but that type's Write must not be bypassed.
+// It returns nil unless conn is a *net.TCPConn or a *net.UnixConn. Testing for a SyscallConn method would also match
+// wrappers that embed a socket, and would bypass their Write method.
 func nonBlockingWriter(conn net.Conn) func([]byte) int {
 	var raw syscall.RawConn
 	switch c := conn.(type) {
@@ -25,7 +25,8 @@ func nonBlockingWriter(conn net.Conn) func([]byte) int {
 	}
 	var data []byte
 	var written int
-	once := func(fd uintptr) bool { // created once, so that a write allocates nothing
+	// Create this closure outside the returned function, so that a write allocates nothing.
+	once := func(fd uintptr) bool {
 		written, _ = syscall.Write(int(fd), data)
 		return true
 	}
