@@ -24,12 +24,12 @@ func (f serverFunc) Serve(ctx context.Context, r *transport.Request) ([]byte, fu
 	return reply, nil, err
 }
 
-// request returns a request from member A to member B of group s, which the function servers registers.
+// request returns a test request from member "A" to member "B" of group "s".
 func request(body []byte) *transport.Request {
 	return &transport.Request{Cluster: "c", Group: "s", From: "A", To: "B", Body: body}
 }
 
-// servers returns the two transports of pair, and registers server on the second as member B of group s.
+// servers opens two transports, and registers the given handler on the second as member "B" of group "s".
 func servers(t *testing.T, open func(*testing.T) transport.Transport, server transport.Handler) (a,
 	b transport.Transport) {
 	a, b, _ = pair(t, open)
@@ -113,7 +113,8 @@ func refusedCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 	}
 }
 
-// gate is a server that sends the context of each request to entered, and blocks the request until opened is closed.
+// gate is a test server that blocks requests. It sends each request's context on g.entered, and then waits until
+// g.opened is closed.
 type gate struct {
 	entered chan context.Context
 	opened  chan struct{}
@@ -132,7 +133,8 @@ func (g *gate) serve(ctx context.Context, _ *transport.Request) ([]byte, error) 
 	return nil, ctx.Err()
 }
 
-// await returns the context of the next call that arrives, unless a call returns first.
+// await waits for the next request to reach the server, and returns its context. It fails the test if a client's call
+// returns first.
 func (g *gate) await(t *testing.T, returned <-chan error) (ctx context.Context) {
 	t.Helper()
 	select {

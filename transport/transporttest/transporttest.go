@@ -96,7 +96,8 @@ func member(g raft.GroupID, id raft.PeerID) transport.Member {
 	return transport.Member{Cluster: "c", Group: g, ID: id}
 }
 
-// pair returns two transports with members A and B of group g, and the inbox of B.
+// pair opens two transports, and registers members "A" and "B" of group "g" on them. It also returns the handler that
+// collects B's messages.
 func pair(t *testing.T, open func(*testing.T) transport.Transport) (a, b transport.Transport,
 	in *inbox) {
 	a, b, in = open(t), open(t), &inbox{}
@@ -113,7 +114,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// until waits until f returns true.
+// until polls f until it returns true, and fails the test if that takes too long.
 func until(t *testing.T, what string, f func() bool) {
 	t.Helper()
 	end := time.After(patience)
@@ -150,7 +151,8 @@ func everyKindArrives(t *testing.T, open func(*testing.T) transport.Transport) {
 		msgs, sent = append(msgs, m), append(sent, text(m))
 	}
 	a.Send(b.Addr(), msgs)
-	clear(msgs) // Send does not keep the slice
+	// Overwrite the slice, to check that Send has not retained it.
+	clear(msgs)
 	until(t, "all messages arrive", func() bool { return len(in.messages()) >= len(sent) })
 	var got []string
 	for _, m := range in.messages() {
