@@ -41,7 +41,7 @@ var changeNames = []string{
 	"witness",
 }
 
-// parseChanges returns the changes that parameters of [changeNames] ask for.
+// parseChanges converts the form parameters of a request into membership changes. [changeNames] lists the parameters.
 func parseChanges(form url.Values) (changes []node.Change, err error) {
 	peers := map[string][]raft.Peer{}
 	for _, name := range []string{"replace", "learner", "add", "addr"} {
@@ -82,7 +82,8 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 		}
 		changes = append(changes, node.SetPriority(raft.PeerID(id), priority))
 	}
-	if form.Has("if-index") { // an empty or repeated condition must not be dropped
+	// Reject an empty or repeated if-index. Ignoring it would make the membership change unconditional.
+	if form.Has("if-index") {
 		text := strings.TrimSpace(strings.Join(form["if-index"], ","))
 		index, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || index == 0 {

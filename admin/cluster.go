@@ -14,18 +14,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Cluster is a *cluster.Cluster.
+// Cluster is the argument of [ClusterHandler]. Pass a *cluster.Cluster.
 type Cluster interface{ clusterhealth.Holder }
 
-// ClusterHandler returns the operations of a whole cluster. Call it once in every process: then the
-// address of any one is enough for raftctl and for the page. The processes pass requests on over
-// the members' own transport.
+// ClusterHandler returns the HTTP admin API of a whole cluster. Call it once in every process. The processes relay
+// requests to each other over the Raft transport, so raftctl and the web page need the address of only one process.
 //
-//	GET  /                 a web page with the verdict, zones, processes, moves and groups
+//	GET  /                 a web page with the cluster's health, zones, processes, moves and groups
 //	GET  /healthz          200 unless this process has failed, or its listener is gone
-//	GET  /readyz           200 once this process has joined, while no group misses it. While all
-//	                       are ready, any one may go. It does not need the directory group's quorum
-//	GET  /cluster          the verdict, the processes, and the moves under way
+//	GET  /readyz           200 once this process has joined, unless a group lacks a working replica
+//	                       on it. While all processes are ready, any one may be stopped. The check
+//	                       does not need the directory group's quorum
+//	GET  /cluster          the cluster's health, its processes, and the moves in progress
 //	GET  /cluster/groups   the groups by name, with the filters and pages of a Host's /groups
 //	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
 //	POST /cluster/create   creates the group with name=NAME, unless it exists
@@ -34,12 +34,12 @@ type Cluster interface{ clusterhealth.Holder }
 //	                       replaces the group of that name when its /restore succeeds
 //	POST /cluster/reserve  keeps name=NAME from being created until it is restored; may be repeated
 //	POST /cluster/adopt    adds the unlisted group with group=ID to the directory group; may be repeated
-//	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good,
+//	POST /cluster/drain    moves all replicas off the process id=ID; with retire=true for good,
 //	                       and with leaders=true only its leaders
 //	POST /cluster/undrain  lets the process id=ID take replicas and leaders again
 //	POST /cluster/pause    pauses repair and balancing, until POST /cluster/resume
 //
-// GET needs no quorum, and wakes no group. A drain returns when the directory group has stored it.
+// GET requests need no quorum, and wake no quiescent group. A drain returns when the directory group has stored it.
 //
 // The routes of [HostHandler] apply to this process, and below /~ID/ to the process ID. They name groups by ID. The
 // routes of [PilotHandler] for the directory group are below /directory/ and /~ID/directory/. Only the process that the
@@ -62,7 +62,8 @@ func ClusterHandler(c Cluster, opts ...Option) http.Handler {
 }
 
 type clusterHandler struct {
-	handler // its node is nil
+	// handler.node is nil, because the cluster's routes are not tied to one Raft member.
+	handler
 	cluster *clusterhealth.Monitor
 	self    raft.PeerID
 	process http.Handler // this process's routes, for requests that are already authorized
@@ -173,7 +174,8 @@ func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.P
 		Type: r.Header.Get("Content-Type"), Length: r.ContentLength}
 	changes := r.Method != http.MethodGet && r.Method != http.MethodHead
 	if changes {
-		// The other process enforces the timeout, so lift this server's. Not every ResponseWriter supports that.
+		// Clear this connection's deadlines, because the process that serves the relayed request enforces its own
+		// timeout. Ignore the errors: not every ResponseWriter supports deadlines.
 		control := http.NewResponseController(w)
 		_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})
 		request.Body = r.Body

@@ -91,7 +91,8 @@ type refusal struct {
 	code int
 }
 
-// declined is like [refusal], but takes its HTTP status from the [advice] for its cause.
+// declined wraps the error of a request that was rejected without changing anything. Its HTTP status is looked up in
+// the [advice] table.
 type declined struct{ error }
 
 // Unwrap is for [errors.Is].

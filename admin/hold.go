@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// switchOf parses a boolean parameter, which is false if missing. It accepts only "true" and "false", so that a typo in
-// hold=true can't let a restored group run its side effects.
+// switchOf parses a boolean parameter, which is false if missing. It rejects values other than "true" and "false", so
+// that a typo can't silently turn off a safety option.
 func switchOf(r *http.Request, name string) (bool, error) {
 	value := strings.Join(r.Form[name], ",")
 	if r.Form.Has(name) && value != "true" && value != "false" {
@@ -22,8 +22,8 @@ func switchOf(r *http.Request, name string) (bool, error) {
 	return value == "true", nil
 }
 
-// awaitSchemas waits up to leaderTime until all full members have announced their schemas. Until then, a newly
-// bootstrapped group rejects a held backup.
+// awaitSchemas waits up to leaderTime until all members except witnesses have announced their application's schema.
+// Until they have, a new group rejects a restore with hold=true, the option that suspends side effects.
 func (h *handler) awaitSchemas(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -44,7 +44,8 @@ func (h *handler) awaitSchemas(ctx context.Context) {
 	}
 }
 
-// release releases a held group. The response says whether the group was held.
+// release resumes the side effects, such as event delivery, that a restore with hold=true has suspended. The response
+// says whether they were suspended.
 func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Request) (any, error) {
 	if err := h.checkFull(); err != nil {
 		return nil, err
@@ -55,8 +56,8 @@ func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	// Propose bridge.Release only if the state machine is on hold. Any other state machine would mistake the entry for
-	// one of its own commands.
+	// Propose the bridge.Release command only if the state machine has suspended its side effects. A state machine
+	// without that feature would mistake the entry for an application command.
 	m := bridge.Find[bridge.Holdable](h.node.StateMachine())
 	held := m != nil && m.Held()
 	if held {

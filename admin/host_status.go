@@ -8,8 +8,9 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// hostHealthz fails only if the whole Host has failed. A restart for one failed group would cost all other groups an
-// election. If a command causes the failure, the restarts would also repeat.
+// hostHealthz serves the liveness probe, which fails only if the whole Host has failed. One failed group does not
+// count: restarting the process would force elections in the other groups, and could become a crash loop if a log entry
+// causes the failure.
 func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.host.Err()
 	if cause := h.host.ListenerError(); cause != nil && err == nil {

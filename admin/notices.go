@@ -37,7 +37,8 @@ func (k *replicaManager) free(g raft.GroupID) (err error) {
 	return k.Deleted(g)
 }
 
-// freeDeleted calls free under the group's lock, for a replica that the Host has deleted by itself.
+// freeDeleted runs the application's Replicas.Deleted callback under the group's lock. The Host calls it after removing
+// its replica of a deleted group.
 func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 	unlock, err := k.lock(context.Background(), g)
 	if err != nil {

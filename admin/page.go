@@ -28,7 +28,8 @@ func Page() http.Handler {
 			"img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "+
 			"frame-ancestors 'none'") // prevents clickjacking
 		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Cache-Control", "no-cache") // the page belongs to this version of the program
+		// Make browsers revalidate the embedded files, which may change when the program is upgraded.
+		h.Set("Cache-Control", "no-cache")
 		server.ServeHTTP(w, r)
 	})
 }

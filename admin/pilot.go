@@ -68,7 +68,8 @@ func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	return sameOrigin(mux)
 }
 
-// pilotHandler serves the routes that work before the member runs. Its handler's node is nil.
+// pilotHandler serves the routes that must work before the autopilot has started the Raft member. The embedded handler
+// therefore has a nil node.
 type pilotHandler struct {
 	*handler
 	pilot *autopilot.Pilot
@@ -90,8 +91,8 @@ func (h pilotHandler) report() (out adminjson.Status) {
 	return out
 }
 
-// unready serves /readyz before the member runs. It omits what the autopilot waits for, because probes need no
-// authorization.
+// unready answers /readyz with 503 until the member has started. The response gives no details, because /readyz needs
+// no authorization.
 func (h pilotHandler) unready(w http.ResponseWriter, _ *http.Request) {
 	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: errStarting.Error()})
 }
@@ -123,7 +124,7 @@ func (h pilotHandler) bootstrap(
 		return nil, err
 	}
 	if n := h.pilot.Node(); waited && n != nil {
-		// Until its first election, a new group looks like one that has lost its quorum.
+		// Wait for the first election before responding. Otherwise the new group would appear to have lost its quorum.
 		ctx, cancel := context.WithTimeout(ctx, leaderTime)
 		defer cancel()
 		// Ignore a failed wait: the group exists by now, and the returned status shows whether it has a leader.

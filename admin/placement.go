@@ -137,7 +137,8 @@ func (k *replicaManager) locate(_ context.Context, _ http.ResponseWriter, r *htt
 	return struct{}{}, nil
 }
 
-// add begins a move: it adds a learner that is marked as incoming.
+// add serves the first step of moving a replica to another process. It adds that process as a learner, with a special
+// priority that marks it as the target of a move.
 func (k *replicaManager) add(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	n, err := k.running(r)
 	if err != nil {

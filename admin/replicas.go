@@ -53,9 +53,11 @@ type replicaManager struct {
 type requestBasis struct {
 	group raft.GroupID
 	life  uint64
-	term  raft.Term // the term of the leader that confirmed the configuration
+	// term is the term of the leader that reported the configuration as committed.
+	term  raft.Term
 	index raft.Index
-	// recovery is the configuration's [balance.RecoveryOf]. Earlier releases don't send it.
+	// recovery identifies the group's last forced recovery from a lost quorum; see [balance.RecoveryOf]. It is empty in
+	// requests from earlier releases.
 	recovery string
 }
 
@@ -132,10 +134,12 @@ func (k *replicaManager) replica(b requestBasis, voters []raft.Peer) (n *node.No
 	return n, nil
 }
 
-// catchUpTime is how long start waits before it reports progress.
+// catchUpTime is how long /placement/start waits for a new replica to catch up, before it responds with the progress so
+// far.
 const catchUpTime = time.Second
 
-// start starts a replica, and reports whether it has the configuration of the request.
+// start serves /placement/start. It starts a replica, and reports whether the replica has caught up to the
+// configuration index given in the request.
 func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
@@ -177,8 +181,8 @@ func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *ht
 	}
 }
 
-// delete deletes a replica that is not in the request's configuration, unless checkObsolete finds that it may still be
-// needed.
+// delete serves /placement/delete. It deletes the local replica after this process was removed from the group, unless
+// checkObsolete finds that the replica may still be needed.
 func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
@@ -215,12 +219,14 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	}
 }
 
-// checkObsolete returns an error if the replica must be kept. The replica may have become a member after the request's
-// configuration, or a forced recovery may have separated it from its group.
+// checkObsolete returns an error if it is unsafe to delete the local replica. The replica may have been added to the
+// group again since the deletion was planned. Or a forced recovery may have excluded it, in which case it may have
+// writes that the group lacks.
 func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) error {
 	n, err := k.replica(b, nil) // only a running replica reports its configuration
 	if errors.Is(err, raft.ErrCorrupt) {
-		return nil // a corrupt replica can't have rejoined
+		// Allow the deletion: a replica that is too corrupt to start can't have rejoined its group.
+		return nil
 	} else if err != nil {
 		return err
 	}
@@ -236,8 +242,8 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	if b.recovery != "" && b.recovery != balance.RecoveryOf(c) && s.Last > 0 {
 		return badRequest(fmt.Errorf("this process keeps %w", balance.ErrOtherSide))
 	}
-	// If the replica's log ends before b.term, its configuration can't be newer than b's. That holds only if no forced
-	// recovery separates the two.
+	// Keep the replica if its own configuration shows that the delete request b is outdated. A log that ends before the
+	// request's term can't have a newer configuration, provided that no forced recovery lies between them.
 	_, member := c.Peer(s.ID)
 	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),

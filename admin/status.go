@@ -24,8 +24,8 @@ func (h *handler) replyProbe(w http.ResponseWriter, err error) {
 	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error(), Problems: own})
 }
 
-// healthz says whether the process should be restarted. A member without a leader works: a restart
-// would not help it, and could harm the group.
+// healthz serves the liveness probe, which fails if the process should be restarted. Having no leader is not a failure:
+// a restart would not help, and could harm the group.
 func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.node.Err()
 	for _, f := range h.node.Health().Problems {
@@ -37,9 +37,10 @@ func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 const (
-	readyTime = 500 * time.Millisecond // a probe of Kubernetes waits for a second by default
-	// readyLag is how stale the state of a ready member may be. It is long enough that members stay ready during an
-	// election, and that a probe seldom sends a message.
+	// readyTime is the timeout of a readiness check. It is below the default timeout of a Kubernetes probe, one second.
+	readyTime = 500 * time.Millisecond
+	// readyLag is how stale a member's state may be while /readyz still succeeds. It is long enough that members stay
+	// ready during an election, and that /readyz seldom has to contact the leader.
 	readyLag = 5 * time.Second
 )
 
@@ -62,10 +63,12 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 		return err
 	}
 	s := h.node.Status()
-	if s.Removed { // a stale read would still succeed for a while
+	// Check for removal explicitly, because a removed member can still serve stale reads for a while.
+	if s.Removed {
 		return raft.ErrRemoved
 	}
-	if _, ok := s.Configuration.Peer(s.ID); !ok { // a stale read can succeed before the member is added
+	// Check membership explicitly, because a member can serve stale reads before it has been added to the group.
+	if _, ok := s.Configuration.Peer(s.ID); !ok {
 		return errors.New("this member has not been added to its group yet")
 	}
 	if slices.Contains(s.Configuration.Verification.Diverged, s.ID) {
@@ -79,7 +82,8 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	} else {
 		_, err = h.node.Read(ctx, node.MaxStale(readyLag))
 	}
-	// Check NoVote last. A member with an empty data directory learns that it has no vote only while it catches up.
+	// A member that has lost its log may not vote until it has caught up, so it is not ready. Check this last, because
+	// the member only learns of the loss while it catches up.
 	if err == nil && slices.Contains(h.node.Status().NoVote, s.ID) {
 		return errors.New("this member has lost its log, and has no vote until it is up to date")
 	}
