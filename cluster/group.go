@@ -14,25 +14,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Group is a [typed.Target] that works on any process. Its methods may be called concurrently.
+// Group sends commands and queries to one Raft group, from any process of the cluster. It implements [typed.Target],
+// and its methods may be called concurrently.
 //
 // Commands go to the group's leader, through another process if the direct link is broken. A query runs on this
-// process's replica if it can, and otherwise on the leader, or with [node.Stale] or [node.MaxStale] on any voter. It
-// skips replicas whose program has an incompatible definition of the query, and fails with [raft.ErrVersion] if all
-// have. Calls wait for a leader until their context ends, and follow it when it moves. They need no quorum of the
-// directory group, unless this process does not know the name. A Stale query waits, too, once the replica has heard
-// neither from the directory group nor from its own group's leader for ten election timeouts.
+// process's replica if possible, and otherwise on the leader. With [node.Stale] or [node.MaxStale], any voter may run
+// it. A query skips replicas whose program defines it incompatibly, and fails with [raft.ErrVersion] if all replicas
+// do.
 //
-// A command is sent again only if it is known not to be in the log, or if it has a [typed.Key]. Without a key, it fails
-// with the outcome [raft.Unknown] when the leader's process stops answering. If another process stops answering while
-// it runs a query, the query fails with [raft.ErrNoLeader], so that it can't crash one process after another. A query
-// that panics fails with an error, even if its replica is in the caller's process.
+// Calls wait for a leader until their context ends, and follow leader changes. They need a quorum of the directory
+// group, which stores the catalog of groups, only if this process does not know the group's name. Even a Stale query
+// waits if, for ten election timeouts, the replica has heard from neither the directory group nor its own leader.
+//
+// A command is retried only if it is known not to be in the log, or if it has a [typed.Key]. Without a key, it fails
+// with the outcome [raft.Unknown] when the leader's process stops answering.
+//
+// If another process stops answering while it runs a query, the query fails with [raft.ErrNoLeader]. It is not retried,
+// because it might crash one process after another. A query that panics fails with an error, even if its replica is in
+// the caller's process.
 type Group struct {
 	routeHandle
 	route route
 }
 
-// routeHandle lets package typed send queries to the Group that embeds it.
+// routeHandle is embedded in [Group], so that package typed can send queries through a Group without an exported
+// method.
 type routeHandle = bridge.Handle[node.ReadOption]
 
 // Group returns the target for the commands and queries of a group. It costs next to nothing, so
@@ -68,15 +74,19 @@ func (g *Group) Apply(
 	return node.Result{Index: answer.index, Term: answer.term, Value: answer.value()}, err
 }
 
-// route identifies the group of a [Group]: by name until the first call, and then by its lineage.
+// route determines which Raft group receives the calls of a [Group]. The first call looks the group up by name. Later
+// calls stay bound to that group, even if it is deleted and its name is reused.
 type route struct {
 	c    *Cluster
 	name string
 
-	mu      sync.Mutex
-	lineage raft.GroupID // see [directory.Group.Lineage]
-	// guessed is true if the route is bound to lineage only because a command may have reached that group. The name was
-	// resolved from a stale local copy, so it may already have belonged to a newer group.
+	mu sync.Mutex
+	// lineage identifies the group that the route is bound to, and is empty until then. Unlike a group ID, it stays the
+	// same when the group is restored from a backup.
+	lineage raft.GroupID
+	// guessed is true if the route was bound to its group only because a command with an unknown outcome was sent
+	// there. The name was looked up in a stale copy of the group catalog, so it may already have belonged to a newer
+	// group.
 	guessed bool
 }
 
@@ -97,11 +107,13 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the record of the group that calls go to. Its phase is Ready, Deleting or Restoring. record binds the
-// route to that group only if the local copy is recent, because otherwise the name may belong to a newer group by now.
+// record returns the catalog entry of the group that should receive the route's calls. Its phase is Ready, Deleting or
+// Restoring. If this process's copy of the catalog is recent, record also binds later calls to that group. A stale copy
+// might still map the name to a deleted group.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if lineage, _ := r.pinned(); lineage == "" {
-		// Format version 1 lets a deleted name be reused at once, so there even a recent copy can't be trusted.
+		// Trust the local mapping of names to groups only if it is recent, and the cluster has upgraded from format
+		// version 1. That version lets the name of a deleted group be reused immediately.
 		trusted := r.c.upgraded() && r.c.trusted()
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
@@ -122,10 +134,12 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 var errNameReused = errors.New("an earlier attempt went to a group that was deleted, and the " +
 	"name now belongs to a new group; to reach the new group, call Cluster.Group again")
 
-// noGroup is the lineage of a route whose concurrent calls have reached two different groups with its name.
+// noGroup is an ID that matches no group. A route is bound to it when concurrent calls have reached two different
+// groups of the same name, so that all later calls fail.
 const noGroup raft.GroupID = "/"
 
-// pin binds all later calls to the group with the given lineage.
+// pin binds all later calls to one group. lineage is the group's original ID, which restores from a backup don't
+// change.
 func (r *route) pin(lineage raft.GroupID, guessed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,19 +12,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Health is the verdict on a whole cluster that raftctl and the page show. Its size does not grow
+// Health summarizes the health of a whole cluster, as shown by raftctl and the admin web page. Its size does not grow
 // with the number of groups.
 type Health struct {
-	// Quorum is true if the directory group has answered. Otherwise the verdict is based on this process's copy of its
-	// state.
+	// Quorum is true if the directory group, which stores the catalog of processes and groups, has answered. Otherwise
+	// this report is based on a local copy of the catalog, which may be stale.
 	Quorum bool
 	// Spare is how many more voters the weakest group can lose. The directory group is included.
 	Spare int
-	// Processes counts the processes in each state: up, failed, silent, and dead, which is silent for
-	// Options.DeadAfter. Groups counts the groups: ok, creating, deleting, unlisted, unconfirmed,
-	// degraded and unavailable. All keys are always there, and later releases may add some.
+	// Processes counts the processes by state: "up", "failed", "silent" (not answering) and "dead" (silent for
+	// Options.DeadAfter). Groups counts the groups by state: "ok", "creating", "deleting", "unlisted", "unconfirmed",
+	// "degraded" and "unavailable". Every key is always present, and later releases may add keys.
 	Processes, Groups map[string]int
-	// Problems and Warnings identify groups by name. Groups is 0 in a finding that is not about groups.
+	// Problems and Warnings refer to groups by name, not by ID. If a finding concerns no group, its Groups count is 0.
 	Problems, Warnings []node.HostFinding
 
 	// Paused is true if an operator has paused repair and balancing.
@@ -36,9 +36,9 @@ type Health struct {
 // OK reports whether there is no problem. If so, and Spare is not 0, a process may be stopped.
 func (h Health) OK() bool { return h.Quorum && len(h.Problems) == 0 }
 
-// Health asks all processes how their replicas are. It wakes no group and needs no quorum. It takes
-// five seconds at most, or ten if another call is under way, and fails only if ctx ends first. Its
-// cost grows with the number of groups: call it for each scrape, not for each request.
+// Health collects the health of all replicas from all processes. It needs no quorum, and does not wake quiescent
+// groups. It takes at most five seconds, or ten if another call is in progress, and fails only if ctx ends first. Its
+// cost grows with the number of groups, so call it once per metrics scrape, not once per request.
 func (c *Cluster) Health(ctx context.Context) (Health, error) {
 	v, err := clusterhealth.Unwrap(c).Look(ctx, time.Now())
 	if err != nil {

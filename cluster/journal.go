@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// journal is the file that stores the local copy: an image of the state, followed by the commands since. It duplicates
-// the member's log, so a failure to read or write it is only logged.
+// journal is the file that stores this process's copy of the cluster's catalog: a snapshot, followed by the commands
+// applied since. The Raft log has the same data, so a failure to read or write the file is only logged.
 type journal struct {
 	dir string
 	log *slog.Logger
@@ -22,7 +22,8 @@ type journal struct {
 	failing     bool
 }
 
-// journalSlack keeps a small state from being rewritten every few commands.
+// journalSlack is how many bytes the journal may grow beyond twice its initial size before it is compacted. Without it,
+// a small journal would be rewritten every few commands.
 const journalSlack = 64 << 10
 
 func (j *journal) path() string { return filepath.Join(j.dir, "copy") }
@@ -62,7 +63,8 @@ func (j *journal) rewrite(s *directory.State) {
 // replace atomically replaces the file by one that contains only image, and opens it.
 func (j *journal) replace(image []byte) error {
 	files, temporary := vfs.OS(), j.path()+".tmp"
-	_ = files.Remove(temporary) // left by a crash; if it stays, Create fails
+	// Remove any temporary file that a crash has left. If the removal fails, Create returns an error.
+	_ = files.Remove(temporary)
 	f, err := files.Create(temporary)
 	if err != nil {
 		return err

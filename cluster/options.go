@@ -25,10 +25,10 @@ type Options struct {
 	// Admit decides who may join; an error refuses. See [autopilot.AdmitAll]. A process that has
 	// joined may read, write and delete every group.
 	Admit func(autopilot.Applicant) error
-	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By
-	// default they do, once Replicas of them run. In production use [node.BootstrapNever], and run
-	// raftctl bootstrap once: otherwise seeds that have lost their disks can form a second cluster.
-	// A process that stores a cluster's groups always waits for that command.
+	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By default they do so
+	// once Options.Replicas processes are running. In production, use [node.BootstrapNever] and run "raftctl bootstrap"
+	// once. Otherwise seeds that have lost their disks can form a second cluster. A process that already stores groups
+	// of a cluster never bootstraps without "raftctl bootstrap".
 	Bootstrap node.BootstrapMode
 
 	// Replicas is how many voters each group has, including the directory group. It is an odd number up to 15. Default
@@ -45,15 +45,16 @@ type Options struct {
 	// zone counts as one of them.
 	Labels map[string]string
 
-	// HoldVersion keeps the directory group at its present format, so that the processes can be rolled back to the
-	// previous release of this library. A Configure that lowers Version implies it. Features that need the new format
-	// wait until no process sets it; see docs/UPGRADE_NOTES.md.
+	// HoldVersion keeps the directory group from upgrading its data format, so that the processes can be rolled back to
+	// the previous release of this library. Lowering node.Options.Version in the Configure function has the same
+	// effect. Features that need the new format are unavailable while any process sets HoldVersion; see
+	// docs/UPGRADE_NOTES.md.
 	HoldVersion bool
 
-	// Configure, if set, adjusts the options of a replica before it starts: Snapshot, VerifyInterval
-	// and the like. It may also lower Version, and wrap StateMachine as [typed.App.NewMachine] says.
-	// Changes of Group, Peers, Learners and Bootstrap are ignored, and a replica with Witness does not
-	// start. It is called concurrently.
+	// Configure, if set, is called before each replica starts, to adjust options such as o.Snapshot and
+	// o.VerifyInterval. It may also lower o.Version, and wrap o.StateMachine as described at [typed.App.NewMachine].
+	// Changes to o.Group, o.Peers, o.Learners and o.Bootstrap are ignored. If it sets o.Witness, the replica does not
+	// start. Configure is called concurrently.
 	Configure func(name string, o *node.Options)
 }
 
@@ -66,7 +67,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// validate checks the options that the autopilot would not check, or would report under another name.
+// validate checks the options. It leaves to package autopilot those that the autopilot checks and reports under the
+// same field name.
 func (o *Options) validate() error {
 	var errs []error
 	refuse := func(wrong bool, format string, args ...any) {

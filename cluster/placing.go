@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// foundingTimeouts is how many election timeouts a group's first bootstrap attempt may take. After that, the group
-	// gets a new ID and new initial voters. The limit allows for an initial voter that is down, which delays the first
-	// election by four timeouts.
+	// foundingTimeouts is how many election timeouts the first attempt to bootstrap a group may take. After that, the
+	// bootstrap is retried with a new group ID and new initial voters. The limit leaves room for the four timeouts that
+	// a group's first election waits for an initial voter that is down.
 	foundingTimeouts = 12
 	// maxFoundings limits concurrent bootstraps, so that a burst of creations does not time out.
 	maxFoundings = 128
@@ -24,7 +24,8 @@ const (
 type placer struct {
 	*Cluster
 	member *node.Node
-	series directory.Series   // the ids that this leader has proposed
+	// series holds the random tag and the counter from which this leader generates group IDs.
+	series directory.Series
 	tries  map[string]attempt // keyed by group name
 }
 
@@ -104,7 +105,8 @@ func (p *placer) due(
 	return due[:min(len(due), maxFoundings)], len(tries)+len(due) > 0
 }
 
-// mayFound reports whether a majority of a group's initial voters are working, and have not restarted.
+// mayFound reports whether the bootstrap of g can still succeed. That takes a majority of its initial voters that are
+// healthy, and have not restarted since they were chosen.
 func mayFound(s *directory.State, g directory.Group, works map[raft.PeerID]bool) bool {
 	able := 0
 	for _, f := range g.Founders {
@@ -137,8 +139,9 @@ func (p *placer) plan(
 		place.Groups = append(place.Groups,
 			directory.Placement{Name: g.Name, Was: g.Changed, Founders: founders})
 	}
-	// Start a new series of group IDs if the state lacks IDs that this leader has proposed. Groups may use those IDs
-	// anyway, if the directory group was restored, so the IDs must never be proposed again.
+	// Group IDs are built from a random tag and a counter. Choose a new tag if the replicated counter differs from this
+	// leader's. The replicated state may have been restored to an earlier point, so continuing from its counter could
+	// reissue IDs that are in use.
 	if last := p.series.Last; last == 0 || last != s.Issued(p.series.Tag) ||
 		last+maxFoundings > directory.MaxInSeries {
 		p.series = directory.Series{Tag: newTag(s)}

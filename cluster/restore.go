@@ -14,15 +14,17 @@ import (
 )
 
 // A missing or broken group is restored in three steps. First, the cluster bootstraps a hidden group, called the staged
-// group. Second, the backup is restored into the staged group. Third, the staged group takes over the name.
+// group. Second, the backup is restored into the staged group. Third, the cluster's catalog gives the original group's
+// name to the staged group.
 //
-// The staged group's own state says whether it has the backup. If it does, its replicas also request the third step, so
-// that the step is repeated after a rollback of the directory group.
+// The replicas of a staged group also request the third step themselves, once their state contains the backup. So the
+// step is repeated if the catalog is rolled back to an earlier state.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
 
-// Stages implements [clusterhealth.Cluster].
+// Stages implements [clusterhealth.Cluster]. It reports whether all processes support restoring a backup into a hidden
+// replacement group.
 func (c operated) Stages() bool { return c.upgraded() }
 
 // Reserve implements [clusterhealth.Cluster].
@@ -36,8 +38,8 @@ func (c operated) Stage(
 ) (adminjson.ClusterGroup, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// First must be above 1. Only then does the group start with a snapshot, whose flag says that the group awaits a
-	// backup (see bridge.Staged).
+	// The new group's first log index must be above 1, so that the group starts from a snapshot. That snapshot carries
+	// the flag that marks the group as waiting for a backup (see bridge.Staged).
 	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
@@ -68,8 +70,8 @@ func (c *Cluster) staged(name string) (g directory.Group) {
 func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// The result does not matter. Looking up a name that no client can use blocks until a new directory group has
-	// adopted the existing groups.
+	// If the cluster's catalog is new, wait until the processes have registered their existing groups in it. lookUp
+	// does that wait for any name that it can't find, so pass it an internal name and ignore the record.
 	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
 		stage.Limit, err = c.awaitProcesses(ctx)
 	}
@@ -116,7 +118,8 @@ func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
 	}
 }
 
-// discardStaged deletes the staged group of a name, if the local copy has one.
+// discardStaged deletes the hidden group that an unfinished restore of the named group has created. It does nothing if
+// this process knows of no such group.
 func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 	g := c.staged(name)
 	if g.Phase == "" {
@@ -147,7 +150,9 @@ func (c operated) Delete(ctx context.Context, name string) error {
 // Discard implements [clusterhealth.Cluster].
 func (c operated) Discard(ctx context.Context, name string) error {
 	if directory.RealName(name) != name {
-		return c.Delete(ctx, name) // a staged group has no events of its own
+		// This is the hidden group of an unfinished restore. It has no undelivered events of its own to discard, so a
+		// plain Delete is enough.
+		return c.Delete(ctx, name)
 	}
 	return c.Cluster.Discard(ctx, name)
 }
@@ -155,21 +160,23 @@ func (c operated) Discard(ctx context.Context, name string) error {
 // AwaitsBackup implements [clusterhealth.Cluster].
 func (operated) AwaitsBackup(n *node.Node) bool { return awaitsBackup(n) }
 
-// awaitsBackup reports whether a replica belongs to a staged group, and has not applied the backup yet.
+// awaitsBackup reports whether the replica's group was created as the target of a restore, and the replica has not
+// applied the backup yet.
 func awaitsBackup(n *node.Node) bool {
 	m := bridge.Find[bridge.Staged](n.StateMachine())
 	return m == nil || m.AwaitsBackup()
 }
 
-// checkServes returns nil if a group answers a linearizable query, and waits for no backup.
+// checkServes returns nil if the group answers a linearizable query, and is not still waiting for a backup to be
+// restored into it.
 func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	if awaitsBackup(n) {
 		return errRestoring // skip the read below, which would wake a quiescent group
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
-	// Check with a linearizable read, because the replica may have applied nothing yet, or only be doing a trial
-	// restore.
+	// Check again with a linearizable read. The local state can mislead: the replica may have applied nothing yet, or
+	// may have loaded the backup only to test it.
 	awaits, err := node.Query(ctx, n, func() (bool, error) { return awaitsBackup(n), nil })
 	if awaits {
 		return errRestoring
@@ -177,7 +184,8 @@ func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	return err
 }
 
-// reportRestored lets a staged group take over its real name, once the group has restored its backup.
+// reportRestored completes a restore. If the hidden replacement group id has applied its backup, it takes over the name
+// of the group that it replaces.
 func (c *Cluster) reportRestored(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if err := c.checkServes(ctx, n); err != nil {
 		return err

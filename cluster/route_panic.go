@@ -15,11 +15,10 @@ const panicLogInterval = 10 * time.Second
 // maxPanicText is how many characters of a panic's value the caller and the log get.
 const maxPanicText = 1000
 
-// recoverQuery turns a panic in a query into the error of its call. It must be deferred.
+// recoverQuery turns a panic in a query into an error for the caller. It must be deferred.
 //
-// The caller gets an error even if the replica is in its own process, because it can't know where the query runs.
-// Otherwise a watch that panics would crash the caller's process with all its groups, and then the next process that
-// runs the watch.
+// It does so for local callers too, because a caller can't know which process runs its query. An unrecovered panic in a
+// watched query would crash this process with all its groups, and then the next process that runs the query.
 func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 	p := recover()
 	if p == nil {

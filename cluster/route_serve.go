@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Watches have their own service, so that they can't use up the capacity for commands and queries. One group gets at
-// most half of each limit; see shares.
+// These are the names and limits of the RPC services that serve calls from other processes. Long-running watches have
+// their own service, so that they can't starve commands and queries. One group may use at most half of each limit.
 const (
 	groupService = "group"
 	watchService = "watch"
@@ -22,8 +22,8 @@ const (
 	maxCallBytes = 2 * rpc.MaxBytes
 )
 
-// allowProcess is an rpc.Service.Allow that accepts only the processes that the local copy lists. A certificate of the
-// cluster is not enough.
+// allowProcess authorizes an RPC. The sender must be listed in this process's copy of the cluster's catalog: a valid
+// certificate is not enough.
 func (c *Cluster) allowProcess(from raft.PeerID) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped
@@ -89,7 +89,7 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 	return answer, err
 }
 
-// replicaFor returns this process's replica, if that should serve the call.
+// replicaFor returns the local replica of the call's group, or an error if this process can't serve the call.
 func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	st := c.recordOf(call.group)
 	n, runs := c.host.Group(call.group)
@@ -99,11 +99,14 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
 	case !runs || st.otherLife || st.givenUp:
-		// Don't return ErrNoGroup, because the cluster may have adopted the group since the local copy was updated.
+		// Don't return ErrNoGroup. The group may exist on other processes, and have been added to the cluster's catalog
+		// since this process last updated its copy.
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	case hasEnded(n):
-		c.replicas.enqueue(call.group) // report the end again, in case the directory group was rolled back
+		// The group has committed its own deletion, but the catalog does not show that, perhaps because it was rolled
+		// back. Queue the group, so that the deletion is reported again.
+		c.replicas.enqueue(call.group)
 		return nil, call.refuse(errDeleted)
 	}
 	leader := c.router.host.Leader(n)
@@ -116,8 +119,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	return nil, refusal
 }
 
-// readable reports whether a replica's state may be read without contacting the leader. A restarted replica may first
-// have to reapply the backup from which its group was restored.
+// readable reports whether a replica's state may be read without contacting the leader. In a group that was restored
+// from a backup, a restarted replica is not readable until its state contains that backup again.
 func (c *Cluster) readable(n *node.Node) bool {
 	return c.router.host.Settled(n) && !awaitsBackup(n)
 }
@@ -148,7 +151,8 @@ func serveCommand(
 	return groupAnswer{result.Index, result.Term, reply}, err
 }
 
-// read runs a query once. If call.once is set, it also returns the applied index of the state that it has read.
+// read runs a query on the local replica. The returned index is the applied index at which the query ran. It is set
+// only if call.once asks for it.
 func (c *Cluster) read(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall, o bridge.Read,
 ) (reply []byte, index raft.Index, err error) {

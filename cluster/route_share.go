@@ -12,9 +12,9 @@ type load struct{ calls, bytes int }
 
 func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes + bytes} }
 
-// admits reports whether a group may start another call. A group's first call is always admitted. Further calls are
-// admitted while the group uses less capacity than is still free. So one group gets at most half of the capacity. If n
-// groups hang, each ends up with as much as is free, which leaves 1/(n+1) of the capacity.
+// admits reports whether a group may start another call. A group with no call in progress always may. Otherwise the
+// group must be using less capacity than is still free. So one group can take at most half of the capacity, and n hung
+// groups that take equal parts still leave 1/(n+1) of it free.
 func admits(limit, all, own load, bytes int) bool {
 	return own.calls == 0 ||
 		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
@@ -24,14 +24,16 @@ func admits(limit, all, own load, bytes int) bool {
 type shares struct {
 	limit load
 
-	mu     sync.Mutex
-	all    load
-	groups map[raft.GroupID]load // only those with calls
+	mu  sync.Mutex
+	all load
+	// groups holds the load of each group that has calls in progress.
+	groups map[raft.GroupID]load
 }
 
 func newShares(limit load) *shares { return &shares{limit: limit, groups: map[raft.GroupID]load{}} }
 
-// take counts a call until release, or returns an error that wraps raft.ErrBusy.
+// take reserves capacity for one call to group g, which the caller must free with release. If the group has used up its
+// share, the error wraps raft.ErrBusy.
 func (s *shares) take(g raft.GroupID, bytes int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,15 +13,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The operations. The format is in docs/internals/FORMAT.md.
+// These operation codes are the first byte of an encoded groupCall. See docs/internals/FORMAT.md.
 const (
 	opApply = 1
 	opQuery = 2
-	// opShaped is an opQuery with a shape (see bridge.Query). Release 6 rejects it.
+	// opShaped is a query that also carries the caller's definition of the query, so that the replica can check
+	// compatibility. Release 6 of this library rejects it.
 	opShaped = 3
 )
 
-// The flags of opShaped are fields of groupCall. A reader ignores other flags.
+// These bits encode the boolean fields of a groupCall, for the operation opShaped. Unknown bits are ignored.
 const (
 	flagFollowers = 1 << 0
 	flagPoll      = 1 << 1
@@ -39,21 +40,28 @@ type groupCall struct {
 	group raft.GroupID
 	body  []byte // the command, or the argument of the query
 
-	lineage raft.GroupID // the group's lineage; not sent
+	// lineage is the group's original ID, which restores from a backup don't change. It is not sent over the wire.
+	lineage raft.GroupID
 
 	command bridge.Command
 
-	name     string // the query's name
-	read     bridge.Read
-	patience time.Duration // how long the replica may wait to become fresh enough
-	unless   []byte        // see bridge.Query
-	shape    []byte        // see bridge.Query
-	// followers allows a follower to serve the query. It and the following flags are sent only with a shape.
+	name string // the query's name
+	read bridge.Read
+	// patience is how long the replica may wait until its state is recent enough for the query.
+	patience time.Duration
+	// unless is empty, or the SHA-256 of a previous reply. If it is set, the query waits until its reply differs.
+	unless []byte
+	// shape describes the caller's definition of the query, so that the replica can check that its own is compatible.
+	shape []byte
+	// followers allows a follower to serve the query. Like the other boolean fields, it is encoded only if the shape
+	// field is not empty.
 	followers bool
-	poll      bool // see bridge.Query
-	// once and await select the two requests of a remote watch; see route_watch.go.
-	once  bool // if the reply is unchanged, return only the index that was read
-	await bool // run no query, and answer when the replica may have reached read.AtLeast
+	// poll is true if the call is a long poll for events, rather than an ordinary query.
+	poll bool
+	// once makes a watch run its query a single time, instead of blocking until the reply changes; see route_watch.go.
+	once bool // if the reply is unchanged, return only the index that was read
+	// await asks the replica to run no query, and only to respond once it may have applied the index read.AtLeast.
+	await bool
 }
 
 // waits reports whether the call is a watch or a poll, which blocks until something changes.
@@ -145,7 +153,7 @@ func decodeCall(b []byte) (groupCall, error) {
 	return call, r.Err()
 }
 
-// encodeDetour returns the request to send an encoded call to a process.
+// encodeDetour encodes a request that asks an intermediate process to forward an encoded call to the given peer.
 func encodeDetour(to raft.PeerID, call []byte) []byte {
 	return append(rpc.AppendBytes(make([]byte, 0, 2+len(to)+len(call)), string(to)), call...)
 }
@@ -159,12 +167,15 @@ func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
 
 // groupAnswer is a replica's answer to a groupCall.
 type groupAnswer struct {
-	index raft.Index // the command's index; for a query see groupCall.once
+	// index is the log index of a command. For a watched query whose reply is unchanged, it is the applied index at
+	// which the query ran.
+	index raft.Index
 	term  raft.Term
-	reply []byte // the encoded reply of package typed
+	// reply is the result of the command or query, as encoded by package typed.
+	reply []byte
 }
 
-// value returns node.Result.Value.
+// value converts the reply for use as node.Result.Value. An empty reply becomes nil.
 func (a groupAnswer) value() any {
 	if len(a.reply) == 0 {
 		return nil

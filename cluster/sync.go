@@ -21,23 +21,27 @@ import (
 // process that can reach that leader.
 
 const (
-	// trustTimeouts is for how many election timeouts after a sync the copy's mapping of names to groups can be
-	// trusted. It is part of the protocol: a deleted name is reserved for longer.
+	// trustTimeouts is how long, in election timeouts, a process may rely on its copy of the group catalog after
+	// updating it. The value is part of the protocol: the name of a deleted group must stay unused for longer than
+	// this.
 	trustTimeouts = 10
-	// syncTimeouts is the interval of the background syncs, in election timeouts.
+	// syncTimeouts is the interval, in election timeouts, at which a process updates its copy of the group catalog in
+	// the background.
 	syncTimeouts = 3
 
 	// copyService replies with the current state of the directory group.
 	copyService = "copy"
-	// maxCopies limits the concurrent requests to copyService.
+	// maxCopies limits how many requests for a copy of the group catalog a process serves concurrently.
 	maxCopies = 16
 )
 
 // fetcher fetches the directory group's state from other processes, for one caller at a time.
 type fetcher struct {
-	turn      chan struct{}
-	begun     atomic.Uint64 // counts the attempts
-	succeeded uint64        // number of the last successful attempt; guarded by turn
+	turn chan struct{}
+	// begun counts the fetches that have been started, and so gives each a sequence number.
+	begun atomic.Uint64
+	// succeeded is the sequence number of the last successful fetch. The semaphore fetcher.turn guards it.
+	succeeded uint64
 }
 
 func (c *Cluster) startSync() error {
@@ -46,7 +50,9 @@ func (c *Cluster) startSync() error {
 	c.rpc.Handle(appliedService, rpc.Service{Allow: c.allowProcess, Serve: c.serveApplied})
 	c.spawn(func() {
 		for {
-			_ = c.sync(c.life) // callers that need a current copy sync too, and get the error
+			// Ignore a failed background sync. Code that needs an up-to-date catalog calls sync itself, and handles the
+			// error.
+			_ = c.sync(c.life)
 			if !sleep(c.life, syncTimeouts*c.timeout) {
 				return
 			}
@@ -55,7 +61,8 @@ func (c *Cluster) startSync() error {
 	return nil
 }
 
-// sync returns when the local copy has everything that the directory group had committed before the call.
+// sync updates this process's copy of the directory group's state. On success, the copy includes every entry that was
+// committed before the call.
 func (c *Cluster) sync(ctx context.Context) error {
 	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -68,7 +75,9 @@ func (c *Cluster) sync(ctx context.Context) error {
 			}
 		})
 		err := c.readOwn(ctx, n)
-		if errors.Is(err, raft.ErrRemoved) { // the leader removed this member as dead, so wait for the fetch
+		// This member was removed as dead, so it can't serve a read. Wait for the concurrent fetch from another
+		// process, which cancels ctx when it succeeds.
+		if errors.Is(err, raft.ErrRemoved) {
 			<-ctx.Done()
 		}
 		if cancel(); !second.Stop() && <-fetched == nil {
@@ -78,7 +87,8 @@ func (c *Cluster) sync(ctx context.Context) error {
 	})
 }
 
-// readOwn syncs the local copy with a linearizable read on this process's own member.
+// readOwn updates this process's copy of the directory group's state by a linearizable read on n, the local member of
+// that group.
 func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 	begun := c.dir.beginSync()
 	_, err := n.Read(ctx)
@@ -90,8 +100,8 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 
 var errNoCopy = errors.New("no other process reaches the directory")
 
-// fetch updates the local copy from another process. Attempts are numbered, and fetch returns at once if an attempt
-// with a higher number than the argument before has succeeded.
+// fetch downloads the directory group's state from another process. Concurrent callers share the work: each passes the
+// number of fetches that had begun before it needed one, and fetch does nothing if a later fetch has succeeded.
 func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
 	f := &c.fetcher
 	select {
@@ -130,7 +140,8 @@ func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error 
 	return errNoCopy
 }
 
-// serveCopy answers with a snapshot, or with nothing if the caller's copy is current.
+// serveCopy replies with a snapshot of the directory group's state. The reply is empty if the caller already has the
+// current state.
 func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
 	r := rpc.Fields{Rest: body}
 	index, life, recovery := raft.Index(r.Number()), r.Number(), raft.Term(r.Number())
@@ -158,9 +169,9 @@ func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]
 	return image.Encode(), nil
 }
 
-// awaitFirstSync gives a process that has just started some time to bring its copy up to date. The process may have
-// been down for long, together with a majority of some group. If that group was deleted meanwhile, a stale copy would
-// let it serve again.
+// awaitFirstSync waits, for a limited time after startup, until this process has updated its copy of the group catalog.
+// A group may have been deleted while a majority of its replicas were down. If they restarted with stale catalogs, the
+// deleted group would serve requests again.
 func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	if c.dir.current.Load() {
 		return nil
@@ -173,19 +184,21 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	return nil
 }
 
-// trusted reports whether the local copy is so recent that none of its names can belong to a later group yet.
+// trusted reports whether this process's copy of the group catalog is recent enough for name lookups. If so, no name in
+// it can have been reused for a new group yet.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether this process must reach the directory group's leader. It must if its current run is not
-// registered yet, or if its local copy is too old to be trusted.
+// needsLeader reports whether this process must reach the directory group's leader. It must if it has not registered
+// there since it started, or if its copy of the directory group's state is too old for name lookups.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
 	return own.Run != c.run || !c.trusted()
 }
 
-// bounded limits the staleness of a read while the local copy is too old to be trusted. The group may have been deleted
-// and its name reused, so the replica may answer only if it has heard from its group recently.
+// bounded caps the staleness that a read allows, if this process's copy of the group catalog is out of date. The group
+// may have been deleted and its name reused meanwhile, so the replica may answer only if it has heard from its group
+// recently.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 	limit := trustTimeouts * c.timeout
 	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0
