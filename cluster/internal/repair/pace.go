@@ -14,14 +14,14 @@ type Situation struct {
 	Pulses    map[raft.PeerID]Pulse
 }
 
-// Pace decides when a repair round begins. A round asks every process about every group, so rounds are rare while
-// nothing changes, and back off while changes continue. The backoff also bounds the harm of a step that something else
-// keeps undoing. Like [Watch], Pace measures time by counting polls.
+// Pace decides when a repair round begins. A round is expensive, because it asks every process about every group. So
+// rounds are rare while the cluster is unchanged, and back off while it keeps changing. The backoff also limits the
+// harm if a repair is repeatedly undone. Pace reads no clock: each call of Begin counts as one Interval.
 type Pace struct {
 	Interval time.Duration // time between polls
 	Longest  time.Duration // maximum backoff between rounds
-	// Calm is the time between rounds while nothing changes. Those rounds are needed to find hung replicas, because a
-	// process's [Pulse] doesn't reveal them.
+	// Calm is the time between repair rounds while the cluster is unchanged. Rounds must run even then, because the
+	// cheap polls between them can't detect a hung replica.
 	Calm time.Duration
 
 	basis   *Situation    // the situation when the last round began
@@ -52,7 +52,8 @@ func (p *Pace) End(settled bool) {
 	p.settled, p.waited, p.pause = settled, 0, min(max(2*p.pause, p.Interval), p.Longest)
 }
 
-// Outdated reports whether the decision has changed, or a process has restarted, since the last round began.
+// Outdated reports whether the last repair round was planned on facts that no longer apply: the set of allowed repairs
+// has changed since it began, or a process has restarted.
 func (p *Pace) Outdated(s Situation) bool {
 	return !s.Same(p.basis.Decision) ||
 		!maps.EqualFunc(p.basis.Pulses, s.Pulses, func(a, b Pulse) bool { return a.Run == b.Run })

@@ -24,7 +24,8 @@ const (
 
 // probe caches the result of the readiness check, and runs one check at a time.
 type probe struct {
-	readiness Readiness // accessed only by the running check
+	// readiness needs no lock, because only Loop.check uses it, and one check runs at a time.
+	readiness Readiness
 	began     time.Time
 
 	mu       sync.Mutex
@@ -58,7 +59,8 @@ func (m *Loop) Ready(ctx context.Context) error {
 	return p.verdict
 }
 
-// check runs one readiness check and stores the result. It returns at the latest when the endpoint is closed.
+// check runs one readiness check and stores the result. It needs no context, because closing the RPC endpoint cancels
+// its requests.
 func (m *Loop) check() {
 	p, own := &m.probe, m.own()
 	doubts, ask := p.readiness.Doubts(own)
@@ -83,7 +85,8 @@ func (m *Loop) check() {
 func (m *Loop) own() Own {
 	self, r := m.Host.ID(), &m.probe.readiness
 	own := Own{Groups: map[raft.GroupID]Replica{}}
-	// While the directory group's configuration is uncommitted, this process's vote may not count yet.
+	// changing is true while the directory group's latest configuration is uncommitted. A starting process is not ready
+	// then, because its vote may not count yet.
 	changing := false
 	if n := m.Member(); n != nil {
 		own.Directory = m.describe(n, true)
@@ -94,8 +97,9 @@ func (m *Loop) own() Own {
 		stored[g] = true
 	}
 	m.Read(func(s *directory.State) {
-		// The local copy is known to list all groups once it contains this process's current run ID, because only a
-		// leader of the directory group can have committed that ID.
+		// A starting process is not ready until its copy of the group catalog is up to date. The copy is up to date
+		// once it contains m.Start, the ID that this process chose at startup, because a leader must have committed
+		// that ID since.
 		if p, listed := s.Process(self); !listed ||
 			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
 			own.Directory.Condition = Lacking

@@ -10,20 +10,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process is ready unless some group lacks a working replica that this process should provide. So while all processes
-// are ready, any one of them may stop. A process that is down, or a broken replica, makes no other process unready.
+// This file decides whether a process is ready. A process is unready if a group needs a working replica on that
+// process, and does not have one. So while all processes are ready, it is safe to stop any one of them. A failure on
+// one process does not make the others unready.
 //
-// A process that joins with an empty disk may replace a lost process, which can't report itself unready. So the new
-// process stays unready until every group has all its voters.
+// The exception is a process that joins with an empty disk. It may be the replacement for a lost process, which can no
+// longer report itself unready. So the new process stays unready until every group has all its voters.
 
 // Condition is the health of a local replica.
 type Condition uint8
 
-// The conditions. A replica that merely lags is Working, or load would make all processes unready.
+// These are the conditions of a replica. One that merely lags counts as Working, because otherwise heavy load would
+// make all processes unready.
 const (
-	Lacking    Condition = iota // the replica is not stored, or has no vote
-	Broken                      // see balance.Group.Broken
-	Leaderless                  // without a leader for longer than an election takes
+	Lacking Condition = iota // the replica is not stored, or has no vote
+	// Broken means that the replica is unusable, for example because it has failed or stalled, or its disk is full.
+	Broken
+	Leaderless // without a leader for longer than an election takes
 	Working
 )
 
@@ -31,49 +34,61 @@ const (
 type Replica struct {
 	Condition Condition
 	Leader    raft.PeerID
-	Index     raft.Index    // index of its configuration
-	Voters    []raft.PeerID // the voters of the configuration at Index, or else as the directory group lists them
+	// Index is the log index of the replica's configuration.
+	Index raft.Index
+	// Voters lists the voters in the replica's configuration. If this process is not among them, it lists the group's
+	// replicas according to the cluster's catalog instead.
+	Voters []raft.PeerID
 }
 
 // Own holds the readiness facts that a process knows locally.
 type Own struct {
-	// Directory is the local member of the directory group. It is Lacking while its state may be missing a group.
+	// Directory describes this process's member of the directory group, which stores the catalog of groups. Its
+	// Condition is Lacking while the local copy of the catalog may be incomplete.
 	Directory Replica
-	// Groups holds each group that this process stores, or that lists this process as a member. It also holds the
-	// groups for which [Readiness.Concerns] is true.
+	// Groups describes the local replica of each group that readiness depends on: groups that this process stores or is
+	// a member of, and any others that [Readiness.Concerns] selects.
 	Groups map[raft.GroupID]Replica
 }
 
-// Answers holds the replies of the other processes. They are collected after [Own].
+// Answers holds the other processes' replies to a readiness check. They are requested after the local facts in [Own]
+// have been read.
 type Answers struct {
 	Reports balance.Cluster
 	Silent  []raft.PeerID
-	Drained []raft.PeerID // drained or retired
-	Led     bool          // some process knows a leader of the directory group
+	// Drained lists the processes that an operator has drained or retired.
+	Drained []raft.PeerID
+	Led     bool // some process knows a leader of the directory group
 }
 
-// Readiness decides whether a process is ready. It caches the leaders' confirmations, so a process whose replicas work
-// sends no requests.
+// Readiness decides whether a process is ready. Once a group's leader has confirmed that the local replica works, the
+// answer is cached. So checking a healthy process sends no requests.
 type Readiness struct {
 	ID     raft.PeerID
-	Voters int  // the number of voters that each group should have
-	Empty  bool // the process started without replicas, and has not been ready since
-	// Patience is how long a replica may be unavailable before a ready process becomes unready. It covers group
-	// creations, moves and elections, and does not apply to a Broken replica.
+	Voters int // the number of voters that each group should have
+	// Empty is true if the process started without any replicas, and has not passed a readiness check since.
+	Empty bool
+	// Patience is how long a replica may be unavailable before its process stops being ready. This grace period hides
+	// brief gaps during group creations, replica moves and elections. A Broken replica gets no grace period.
 	Patience time.Duration
 
-	wasReady  bool
-	confirmed map[raft.GroupID]bool          // the groups whose leader has seen the local replica work
-	missed    map[raft.GroupID]time.Duration // since when each group has lacked this process's replica
+	wasReady bool
+	// confirmed is the set of groups whose leader has confirmed that this process's replica is healthy.
+	confirmed map[raft.GroupID]bool
+	// missed maps each group that needs a working replica on this process, but has none, to the time when that began.
+	missed map[raft.GroupID]time.Duration
 }
 
-// Concerns reports whether a group must be checked even if the process has no replica of it.
+// Concerns reports whether the readiness check must include g even if this process has no replica of it. All groups are
+// included until the process first becomes ready. After that, g is included if the last check found that it needs a
+// replica here.
 func (r *Readiness) Concerns(g raft.GroupID) bool {
 	_, missed := r.missed[g]
 	return missed || !r.wasReady
 }
 
-// Doubts returns the groups to ask the other processes about, in no order, and whether to ask at all.
+// Doubts returns, in no order, the groups whose local replica is not confirmed to be healthy. The readiness check must
+// query the other processes about them. ask is false if it need not contact other processes at all.
 func (r *Readiness) Doubts(own Own) (groups []raft.GroupID, ask bool) {
 	for g, replica := range own.Groups {
 		if replica.Condition != Working || !r.confirmed[g] {
@@ -83,8 +98,8 @@ func (r *Readiness) Doubts(own Own) (groups []raft.GroupID, ask bool) {
 	return groups, len(groups) > 0 || !r.wasReady || own.Directory.Condition != Working
 }
 
-// Judge returns why the process is not ready, or nil. The error names no group, because anyone may read it. example is
-// an affected group, for the log.
+// Judge returns an error if the process is not ready. The error is shown to unauthenticated clients, so it names no
+// group. One affected group is returned separately, for logging.
 func (r *Readiness) Judge(now time.Duration, own Own, a Answers) (example raft.GroupID, err error) {
 	views := map[raft.GroupID]map[raft.PeerID]*balance.Group{}
 	for id, p := range a.Reports {
@@ -157,14 +172,16 @@ func leaderOf(views map[raft.PeerID]*balance.Group) (leader *balance.Group) {
 	return leader
 }
 
-// confirms reports whether the leader has seen the local replica work, as a member of a committed configuration.
+// confirms reports whether the leader's report shows that the local replica is healthy, and is a member of a committed
+// configuration.
 func (r *Readiness) confirms(leader *balance.Group, own Replica) bool {
 	return leader != nil && !leader.Changing && own.Index >= leader.Index &&
 		leader.CheckTarget(r.ID) == nil && !slices.Contains(leader.Unconfirmed, r.ID)
 }
 
-// whyMissed returns why the group needs this process's replica, which the leader has not seen working. It returns nil
-// if the group does not need the replica. before is true if the previous check also found a reason.
+// whyMissed is called for a group that has no confirmed healthy replica on this process. It returns an error if that
+// should make the process unready, or nil if the group needs no replica here. The argument before is true if the
+// previous readiness check got an error for this group.
 func (r *Readiness) whyMissed(
 	own Replica, leader *balance.Group, views map[raft.PeerID]*balance.Group, a Answers, before bool,
 ) error {
@@ -173,7 +190,9 @@ func (r *Readiness) whyMissed(
 		case slices.Contains(voters, r.ID):
 			return [...]error{errLacking, errBroken, errBehind, errBehind}[own.Condition]
 		case r.awaits(voters, leader.Recovered(), a),
-			before && r.lostVoter(voters, false): // the replica was removed in order to be rebuilt here
+			// If the group needed this process at the last check and is now short of a voter, the local replica was
+			// removed in order to be rebuilt here.
+			before && r.lostVoter(voters, false):
 			return errIncomplete
 		}
 		return nil
@@ -196,7 +215,8 @@ func (r *Readiness) whyMissed(
 			}
 		}
 	case Broken:
-		// A broken replica makes this process unready only if the other voters can still elect a leader.
+		// The local replica is broken. Count the other voters that may still work, and report this process as unready
+		// only if they are a majority.
 		sound := 0
 		for _, id := range own.Voters {
 			if v := views[id]; silent(id) || v != nil && !v.Broken(id) {
@@ -214,7 +234,8 @@ func (r *Readiness) whyMissed(
 	return nil
 }
 
-// awaits reports whether this process is new, and waits for a group to get all its voters.
+// awaits reports whether this process must stay unready because it may have to replace a missing voter of a group. That
+// applies only to a process that started with an empty disk, and has never been ready.
 func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool {
 	gone := func(id raft.PeerID) bool { return a.Reports[id] == nil }
 	return r.Empty && !r.wasReady && len(voters) > 0 && !slices.Contains(a.Drained, r.ID) &&
@@ -222,10 +243,11 @@ func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool
 		(r.lostVoter(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
-// lostVoter reports whether a group has too few voters because one was removed.
+// lostVoter reports whether a group has fewer voters than configured because one was removed.
 //
-// An odd number of voters counts as intended, except after a forced recovery. This process may be the first one that is
-// configured with more replicas, and groups grow only once the directory group's leader has that setting too.
+// A smaller but odd number of voters does not count as a loss, except after a forced recovery. An operator may be
+// raising the replica count one process at a time, and groups grow only once the directory group's leader has the new
+// setting.
 func (r *Readiness) lostVoter(voters []raft.PeerID, recovered bool) bool {
 	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assignmentsPerCommand keeps the directory group's commands small.
+// assignmentsPerCommand is the maximum number of groups whose replica lists are updated in one log entry.
 const assignmentsPerCommand = 256
 
 type records map[raft.GroupID]directory.Group
@@ -37,8 +37,8 @@ func (m *Loop) record(id raft.GroupID) (g directory.Group) {
 	return g
 }
 
-// reassign updates the routes in the directory group where they differ from the groups' committed configurations. The
-// directory group ignores an outdated configuration, and a group that was deleted meanwhile.
+// reassign updates the replica lists in the cluster's catalog, by which requests are routed, to match the groups'
+// committed configurations. The catalog ignores an update that is outdated, or whose group has been deleted.
 func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {
@@ -64,7 +64,7 @@ func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	return nil
 }
 
-// moved maps each group whose members the round has changed to its newest member.
+// moved records the groups that have gained a member during a repair round, and the latest such member of each.
 type moved struct {
 	mu     sync.Mutex
 	groups map[raft.GroupID]raft.PeerID
@@ -89,8 +89,8 @@ func (m *moved) take() (groups map[raft.GroupID]raft.PeerID) {
 	return groups
 }
 
-// followMoves updates the routes while a plan executes, which may take hours. The next round's survey corrects any
-// route that it misses.
+// followMoves starts a goroutine that records completed replica moves in the cluster's catalog. That keeps request
+// routing current during a repair round, which may take hours. The next round corrects any update that is missed.
 func (r *round) followMoves(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var follower sync.WaitGroup
@@ -118,7 +118,9 @@ func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID
 		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
 			url.Values{"group": {string(id)}}, &view)
 		if err == nil && view.Has(member) && !view.Changing {
-			view.Term = r.record(id).Term // keep the recorded term: a follower's term may be newer than its configuration
+			// Use the term that the catalog already has. A follower may report a new term with an old configuration,
+			// which would then wrongly appear to be the latest.
+			view.Term = r.record(id).Term
 			views = append(views, view)
 		}
 	}

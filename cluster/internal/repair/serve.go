@@ -20,8 +20,9 @@ const (
 	placementService = "placement"
 )
 
-// Serve registers the RPC services with which other processes poll this one and place replicas on its Host. allow
-// authorizes the callers. While fault returns an error, polls fail, so this process appears silent.
+// Serve registers the RPC services with which other processes poll this one, and place replicas on it. The allow
+// function authorizes callers. While the fault function returns an error, polls fail, so that the other processes treat
+// this one as down.
 func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func() error) {
 	e, host := m.Endpoint, m.Host
 	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
