@@ -39,7 +39,8 @@ const maxTextBytes = 4 << 10
 
 type errorCodec struct {
 	sentinels map[string]error
-	names     []string // sorted
+	// names holds the keys of sentinels, sorted.
+	names []string
 }
 
 func newErrorCodec(own map[string]error) errorCodec {

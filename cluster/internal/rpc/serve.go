@@ -94,14 +94,16 @@ type requestKey struct {
 	id   uint64
 }
 
-// request is a request of a peer, from its first part until the peer has the reply.
+// request is the server's state for one incoming request. It exists from the arrival of the first frame until the
+// caller has received the reply.
 type request struct {
 	assembly
 	key     requestKey
 	from    raft.Peer
 	service *service
 	bytes   int // this request's share of service.bytes
-	askedAt int // tick of the caller's last part or probe
+	// askedAt is when the last frame for this request arrived from the caller, in ticks of the endpoint's timer.
+	askedAt int
 	cancel  context.CancelFunc
 	running bool
 	reply   outgoing
@@ -129,8 +131,9 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	return nil
 }
 
-// takeProbe handles a caller's probe, and reports whether the request will get a reply. A caller probes only after it
-// has delivered all parts. So if the request is incomplete, a restart has lost the other parts.
+// takeProbe handles a probe, with which a waiting caller asks whether its request will still get a reply. It returns
+// false if the request is unknown or incomplete. Callers probe only after delivering the whole request, so any missing
+// parts were lost in a restart of this process.
 func (e *Endpoint) takeProbe(key requestKey) bool {
 	r := e.requests[key]
 	if r == nil || r.cancel == nil {

@@ -10,17 +10,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A transport may deliver a batch again, at any later time. So each batch has a stamp, with which the receiver detects
-// duplicates.
+// The transport may deliver a batch of frames twice, with any delay. So each batch carries a stamp, with which the
+// receiver detects duplicates.
 //
-// A link numbers its batches, and has at most one batch in flight in each slot of its window. So the receiver needs
-// only the last number of each slot. It forgets those numbers when it restarts, or when the link has long been idle.
-// That is safe, because a batch with requests must also carry a token from a recent acknowledgement, and the tokens of
-// old batches have expired by then.
+// The sender numbers its batches. Its send window has a fixed number of slots, each with at most one batch in flight.
+// So the receiver only has to remember the last batch number of each slot.
+//
+// The receiver forgets these numbers when it restarts, or when the sender has long been idle. To stay safe, it puts a
+// short-lived token in its acknowledgements, and accepts requests only in batches that echo a valid token. By the time
+// a batch's number is forgotten, its token has expired.
 
 // stamp identifies a batch uniquely.
 type stamp struct {
-	link   uint64 // random ID of the sending link
+	// link is a random ID of the sender's connection to this receiver. Each connection numbers its batches separately.
+	link   uint64
 	token  uint64
 	number uint64
 	slot   byte
@@ -46,7 +49,9 @@ func decodeStamp(f *frame) (stamp, error) {
 
 // stamps is the receiver's state for detecting duplicate batches.
 type stamps struct {
-	token uint64 // the current token; starts at random, and increases with each tick
+	// token is a counter that starts at a random value, and increases with each timer tick. Senders learn it from
+	// acknowledgements and echo it in their batches, which shows how old a batch is.
+	token uint64
 	links map[linkKey]*slots
 }
 
@@ -56,8 +61,10 @@ type linkKey struct {
 }
 
 type slots struct {
-	last  [window]uint64
-	token uint64 // stamps.token when the last batch arrived
+	last [window]uint64
+	// token is the value of the tick counter stamps.token when the last batch arrived. It is used to expire idle
+	// senders.
+	token uint64
 }
 
 func newStamps(random uint64) stamps { return stamps{random, map[linkKey]*slots{}} }
@@ -77,7 +84,9 @@ var (
 // admit returns nil if a batch should be processed. It accepts each stamped batch at most once.
 func (s *stamps) admit(from raft.PeerID, frames []frame) error {
 	if len(frames) < 2 || frames[0].kind != kindStamp {
-		return nil // an empty batch, or one from an earlier release
+		// Skip duplicate detection: the batch is empty, or comes from an earlier release that does not stamp its
+		// batches.
+		return nil
 	}
 	st, err := decodeStamp(&frames[0])
 	if err != nil {

@@ -12,23 +12,35 @@ const wireVersion = 1
 // The kinds of frames. A reader skips those that it does not know.
 const (
 	kindRequest = 1 // a part of a request
-	kindReply   = 2 // a part of its reply
-	kindFailure = 3 // a part of the error that its service has returned
+	// kindReply carries a part of the reply to a request.
+	kindReply = 2
+	// kindFailure carries a part of an error, which is sent in place of a reply.
+	kindFailure = 3
 	kindCancel  = 4 // the caller has given up
-	kindProbe   = 5 // the caller still waits
+	// kindProbe tells the server that the caller is still waiting for the reply to a request.
+	kindProbe = 5
 
-	// These kinds occur in acknowledgements.
-	kindRefusal = 6 // the request will not be served; the data is the error
-	kindUnknown = 7 // the answer to a probe: no reply will come
+	// kindRefusal rejects a request. It is sent in the acknowledgement of the batch that carried the request.
+	kindRefusal = 6 // the frame's data is the error
+	// kindUnknown tells a waiting caller that the server does not have its request, so no reply will come. It is sent
+	// in the acknowledgement of a kindProbe frame.
+	kindUnknown = 7
 
-	kindFarewell = 8 // in a batch: the sender is stopping
+	// kindFarewell announces that the sender of the batch is shutting down.
+	kindFarewell = 8
 
-	// See stamp.go.
-	kindStamp = 9  // the first frame of a batch
-	kindToken = 10 // the first frame of an acknowledgement; the id is the token
-	kindStale = 11 // in an acknowledgement: the batch had no effect; the id is the receiver's uptime in ns
+	// kindStamp numbers a batch, so that the receiver can detect duplicates; see stamp.go.
+	kindStamp = 9 // the first frame of a batch
+	// kindToken is the first frame of an acknowledgement. Its id field is a short-lived token, which the peer must echo
+	// in later batches to prove that they are recent.
+	kindToken = 10
+	// kindStale, in an acknowledgement, says that the batch was ignored because its token had expired. The frame's id
+	// field is the receiver's uptime in nanoseconds.
+	kindStale = 11
 
-	kindOneWay = 12 // in an acknowledgement: the receiver's own batches don't reach the sender
+	// kindOneWay, in an acknowledgement, reports a one-way network failure: the batch has arrived, but batches in the
+	// opposite direction don't.
+	kindOneWay = 12
 )
 
 const (
@@ -43,7 +55,7 @@ type batch struct {
 	frames []frame
 }
 
-// find returns the id of the first frame of a kind.
+// find returns the id field of the first frame in b that has the given kind.
 func (b batch) find(kind byte) (id uint64, found bool) {
 	for i := range b.frames {
 		if b.frames[i].kind == kind {
@@ -55,8 +67,9 @@ func (b batch) find(kind byte) (id uint64, found bool) {
 
 // frame is one element of a batch: a part of a request or reply, or a control message.
 type frame struct {
-	kind    byte
-	id      uint64 // chosen by the caller
+	kind byte
+	// id identifies the request, and is chosen by the caller. Some control frames use the field for another value.
+	id      uint64
 	service []byte // set only for requests
 	total   int    // length of the whole body
 	offset  int    // position of data in the whole body

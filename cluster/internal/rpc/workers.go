@@ -1,7 +1,7 @@
 package rpc
 
-// A new goroutine would spend more time growing its stack than serving a small request. So finished goroutines wait for
-// more work, until the next tick.
+// Goroutines that serve requests are reused, because a new goroutine would spend more time growing its stack than
+// serving a small request. Idle goroutines exit at the next tick of the endpoint's timer.
 
 // spawn runs f in a goroutine that Close waits for. The caller holds the lock.
 func (e *Endpoint) spawn(f func()) {
