@@ -20,7 +20,8 @@ type Cluster struct {
 	Repair    Repair           `json:"repair"`
 }
 
-// ClusterHealth is the health verdict on a cluster. Groups is 0 in a finding that is not about groups.
+// ClusterHealth summarizes the health of a cluster. A problem or warning that concerns no group has a Groups count of
+// 0.
 type ClusterHealth struct {
 	OK bool `json:"ok"`
 	// Spare is how many more voters may fail in the weakest group, including the directory group.
@@ -41,13 +42,14 @@ type Directory struct {
 
 // ClusterProcess is one process of a cluster.
 type ClusterProcess struct {
-	ID        raft.PeerID `json:"id"`
-	Addr      string      `json:"addr"`
-	Zone      string      `json:"zone,omitempty"`
-	State     string      `json:"state"`
-	Drained   bool        `json:"drained,omitempty"`
-	Retired   bool        `json:"retired,omitempty"`
-	NoLeaders bool        `json:"no_leaders,omitempty"` // see raftctl drain --leaders
+	ID      raft.PeerID `json:"id"`
+	Addr    string      `json:"addr"`
+	Zone    string      `json:"zone,omitempty"`
+	State   string      `json:"state"`
+	Drained bool        `json:"drained,omitempty"`
+	Retired bool        `json:"retired,omitempty"`
+	// NoLeaders is true if an operator has asked to keep leaders off this process, with "raftctl drain --leaders".
+	NoLeaders bool `json:"no_leaders,omitempty"`
 	// Replicas counts the replicas that the process should have, including those being moved to it.
 	Replicas int `json:"replicas"`
 	Leaders  int `json:"leaders"`
@@ -65,11 +67,12 @@ const (
 
 // Repair is the status of a cluster's automatic repair and balancing.
 type Repair struct {
-	Paused   bool   `json:"paused"`
-	Waiting  string `json:"waiting,omitempty"`  // why repair is waiting
-	Moves    []Move `json:"moves"`              // the moves in progress
-	Pending  int    `json:"pending"`            // the number of planned moves that have not begun
-	Obstacle string `json:"obstacle,omitempty"` // why a move of the last round was not made
+	Paused  bool   `json:"paused"`
+	Waiting string `json:"waiting,omitempty"` // why repair is waiting
+	Moves   []Move `json:"moves"`             // the moves in progress
+	Pending int    `json:"pending"`           // the number of planned moves that have not begun
+	// Obstacle says why the last repair pass could not make one of its moves.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // Move is a step that changes the members or the leader of a group.
@@ -84,7 +87,8 @@ type Move struct {
 
 // ClusterGroups is one page of the answer to GET /cluster/groups.
 type ClusterGroups struct {
-	Quorum bool           `json:"quorum"`         // see [Directory]
+	// Quorum is true if a majority of the directory group has just confirmed the list. Otherwise the list may be stale.
+	Quorum bool           `json:"quorum"`
 	Total  int            `json:"total"`          // the number of matching groups on all pages
 	Next   string         `json:"next,omitempty"` // empty on the last page
 	Groups []ClusterGroup `json:"groups"`
@@ -121,5 +125,6 @@ const Restoring = "restoring"
 const (
 	Creating = "creating"
 	Deleting = "deleting"
-	Unlisted = "unlisted" // stored by processes, but not listed in the directory group
+	// Unlisted means that processes store replicas of the group, but the cluster's catalog does not list it.
+	Unlisted = "unlisted"
 )

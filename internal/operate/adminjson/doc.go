@@ -1,7 +1,6 @@
-// Package adminjson declares the JSON of package admin, for the handlers that write it and for
-// raftctl and package placement, which read it. The reports of the routes below /placement are the
-// model of package balance.
+// Package adminjson declares the JSON types of the admin API. The handlers of package admin write them, and raftctl and
+// package placement read them. The types for the /placement routes are in package balance instead.
 //
-// Scripts and older releases read these objects, too: a field may be added, but never renamed or
-// removed. A reader must tolerate the absence of every field that an older release lacks.
+// Scripts and older releases read these objects too, so a field may be added, but never renamed or removed. A reader
+// must tolerate missing fields in the response of an older release.
 package adminjson

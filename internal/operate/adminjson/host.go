@@ -65,11 +65,12 @@ type GroupRow struct {
 	Leader   raft.PeerID  `json:"leader,omitempty"`
 	Sleeping bool         `json:"sleeping,omitempty"`
 
-	Role        string        `json:"role,omitempty"`
-	Life        string        `json:"life,omitempty"`
-	Term        raft.Term     `json:"term,omitempty"`
-	Applied     raft.Index    `json:"applied,omitempty"`
-	Spare       *int          `json:"spare,omitempty"` // nil unless this replica is the leader
+	Role    string     `json:"role,omitempty"`
+	Life    string     `json:"life,omitempty"`
+	Term    raft.Term  `json:"term,omitempty"`
+	Applied raft.Index `json:"applied,omitempty"`
+	// Spare is how many more voters the group can lose and stay available. It is nil unless this replica is the leader.
+	Spare       *int          `json:"spare,omitempty"`
 	Index       raft.Index    `json:"configuration_index,omitempty"`
 	Voters      []raft.PeerID `json:"voters,omitempty"`
 	Learners    []raft.PeerID `json:"learners,omitempty"`

@@ -11,7 +11,8 @@ import (
 type Status struct {
 	ID    raft.PeerID  `json:"id"`
 	Group raft.GroupID `json:"group"`
-	// Life and Origin distinguish groups that have the same name.
+	// Life and Origin distinguish groups that have the same name. Life is a random ID that the first leader chose, and
+	// Origin is a checksum of the initial peers.
 	Life     string      `json:"life,omitempty"`
 	Origin   string      `json:"origin,omitempty"`
 	Role     string      `json:"role"`
@@ -24,7 +25,8 @@ type Status struct {
 	ReadTime string      `json:"read_time,omitempty"`
 	Membership
 	Health *Health `json:"health"` // nil if the member's release reports no health verdict
-	// Undelivered counts the events that wait in this member's state, each once for every delivery that has yet to send it.
+	// Undelivered is the number of unsent events in this member's state. An event counts once for each consumer that
+	// has yet to receive it.
 	Undelivered uint64 `json:"undelivered,omitempty"`
 
 	// The remaining fields are set by admin.PilotHandler.
@@ -33,7 +35,8 @@ type Status struct {
 	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
 }
 
-// Hex formats a life ID or an origin as text, because JavaScript would round the number. It returns "" for 0.
+// Hex formats a 64-bit ID as a hexadecimal string, because JavaScript would round it as a JSON number. It returns ""
+// for 0.
 func Hex(n uint64) string {
 	if n == 0 {
 		return ""
@@ -68,7 +71,7 @@ type Membership struct {
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
 	// CaughtUpTo maps each peer in CatchingUp to the index of the newest entry on its disk.
 	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
-	// WitnessLog is reported by the leader, and by the witness itself.
+	// WitnessLog is the size and the size limit of the witness's log. Only the leader and the witness itself report it.
 	WitnessLog *WitnessLog `json:"witness_log,omitempty"`
 
 	Version      uint32        `json:"version,omitempty"`
@@ -82,8 +85,10 @@ type Member struct {
 	Addr     string      `json:"addr"`
 	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
 	Priority int         `json:"priority,omitempty"`
-	Witness  bool        `json:"witness,omitempty"` // Priority is 0 for a witness
-	// Only the leader knows the remaining fields for other members.
+	// Witness is true if the member is a witness, which has no state machine. Its Priority is reported as 0.
+	Witness bool `json:"witness,omitempty"`
+	// The remaining fields describe the member's progress. A leader reports them for all members, and a follower only
+	// for itself.
 	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
 	Applied   raft.Index `json:"applied,omitempty"`
 	LastHeard string     `json:"last_heard,omitempty"`
@@ -97,7 +102,7 @@ type WitnessLog struct {
 	Limit int64 `json:"limit"`
 }
 
-// Description is a [raft.Description].
+// Description is the JSON form of [raft.Description]: the version and labels of a member.
 type Description struct {
 	ID      raft.PeerID       `json:"id"`
 	Version uint32            `json:"version,omitempty"`

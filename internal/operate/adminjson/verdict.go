@@ -37,7 +37,8 @@ type Probe struct {
 
 // Failure is the answer to a request that has failed.
 type Failure struct {
-	Error   string `json:"error"`
-	Changed string `json:"changed"` // no, yes or maybe
+	Error string `json:"error"`
+	// Changed says whether the request took effect despite the error: "no", "yes" or "maybe".
+	Changed string `json:"changed"`
 	Next    string `json:"next,omitempty"`
 }
