@@ -12,9 +12,9 @@ type address struct {
 	addr string
 }
 
-// findStaleAddresses finds the member addresses in the groups' configurations that no longer work. An address is stale
-// if its process advertises another one, and every leader that reports on the address finds the member down. The first
-// condition alone is not enough, because the configured address may be a DNS name or a proxy.
+// findStaleAddresses finds outdated member addresses in the groups' configurations. An address is outdated if the
+// process now advertises a different one, and all leaders that use the old address report the member as down. A mere
+// difference is not enough, because the configured address may be a DNS name or a proxy that still works.
 func (p *planner) findStaleAddresses() {
 	p.staleAddresses = map[address]bool{}
 	for _, g := range filter(p.groups, (*group).membersKnown) {
@@ -34,9 +34,9 @@ func (p *planner) advertisesOtherAddr(m Member) bool {
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
-// predecessor returns the member that g's configuration still lists at the address that the given process has now. It
-// ignores a member that advertises another address. The result matters because a configuration can't list one address
-// twice.
+// predecessor returns the member of g whose configured address the given process has taken over, or "". Such a member
+// is in the way, because a configuration can't list an address twice. A member that now advertises a different address
+// is ignored.
 func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	for _, m := range g.Members {
 		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
@@ -66,8 +66,8 @@ func (p *planner) readdress(g *group) {
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
-		// Skip a member whose new address is still listed for another member. Its step would fail, and block the steps
-		// that replace the other member.
+		// Don't update a member's address while the configuration lists the new address for another member. The update
+		// would fail, and block the later steps that replace the other member.
 		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}

@@ -54,8 +54,9 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	return p.plan(), nil
 }
 
-// lives returns the life IDs under this group name that have no deletion record, and the processes that store a replica
-// with such a life ID. If no process stores one, the life IDs come from the tombstones of replicas that moved away.
+// lives finds the groups named id that have not been deleted. It returns their life IDs, which distinguish groups of
+// the same name, and the processes that store their replicas. If no process stores a replica, the life IDs come from
+// the tombstones that moved replicas have left behind.
 func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders []raft.PeerID) {
 	var moved []uint64
 	for _, p := range slices.Sorted(maps.Keys(c)) {
@@ -78,12 +79,14 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 	case len(lives) == 1:
 		return []uint64{notice.NoLife}, holders
 	}
-	return lives[1:], holders // life ID 0 belongs to a replica that has only just joined
+	// Drop the 0. It is not a separate group, but comes from a new replica that has not learned its group's life ID
+	// yet.
+	return lives[1:], holders
 }
 
-// checkVanished checks a group of which the processes that answer have only tombstones. It returns an error if the
-// group may run on processes that have not answered. There the group would keep serving until a later plan delivers the
-// deletion record.
+// checkVanished is called before deleting a group that has moved away from all the processes that answered. It returns
+// an error if the group may be running on other processes. They would not learn of the deletion until a later plan, and
+// would keep serving the group.
 func (p *planner) checkVanished() error {
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
@@ -98,9 +101,12 @@ func (p *planner) checkVanished() error {
 	return nil
 }
 
-// assignOrphans gives an empty replica the life ID of a deleted group of the same name, unless a new group uses the
-// name. A move leaves such a replica behind if the target process restarts before it receives the first entry. Nothing
-// else would delete the replica: it has no life ID to match a deletion record, and no voters to ask.
+// assignOrphans makes empty leftover replicas of deleted groups eligible for removal. A move leaves such a replica if
+// its target process restarts before it receives the first entry.
+//
+// Deletion records identify a group by name and by a random life ID. An empty replica knows neither that ID nor any
+// voters to ask, so nothing would ever remove it. assignOrphans gives it the deleted group's life ID, unless a new
+// group uses the name.
 func (c Cluster) assignOrphans(b notice.Board) {
 	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
 	for _, p := range c { // order: irrelevant, because the loop only fills maps
@@ -140,13 +146,13 @@ func (p *planner) find(id raft.GroupID) *group {
 	return nil
 }
 
-// TakesDeletions reports whether a process answers, and can store the deletion of a group.
+// TakesDeletions reports whether the process has answered, and can store a record that a group was deleted.
 func (c Cluster) TakesDeletions(id raft.PeerID) bool {
 	return c[id] != nil && c[id].Notices != nil && c[id].Managed
 }
 
-// CheckDeletion returns an error unless enough processes store the deletion record to stop the group with this life ID:
-// the voters without the record must not form a majority.
+// CheckDeletion returns an error if a group could keep running despite its deletion, because the voters that don't
+// store the deletion record form a majority. The life argument distinguishes the group from others of the same name.
 func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.PeerID) bool) error {
 	const needs = "they must answer, use admin.WithReplicas, and run a release that deletes groups"
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(c)), stores) {
@@ -163,25 +169,24 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 	for _, m := range filter(newest.Voters(), func(m Member) bool { return !stores(m.ID) }) {
 		others = append(others, m.ID)
 	}
-	// During a membership change, Voters is the union of two configurations. Any two voters may then be a majority of
-	// one configuration.
+	// Fail if the voters without the deletion record could form a majority. During a membership change, the report does
+	// not separate old voters from new ones, so assume that any two could.
 	if 2*len(others) > len(newest.Voters()) || newest.Changing && len(others) > 1 {
 		return fmt.Errorf("the voters %v could go on without the others: %s", others, needs)
 	}
 	return nil
 }
 
-// purge plans to delete the replicas of deleted groups. If the argument only is set, the plan is limited to that
-// process.
+// purge plans to delete the replicas of deleted groups on the given process, or on all processes if the ID is empty.
 func (p *planner) purge(only raft.PeerID) {
 	p.initialSteps = append(p.initialSteps, filter(p.deleted, func(s Step) bool {
 		return p.Cluster[s.From].Managed && (only == "" || s.From == only)
 	})...)
 }
 
-// majorityLacksReplica reports whether so many voters answer without a replica that the rest are no majority. Either
-// Host.Remove was called on them, or they lost their disks. Only an operator can tell which, and the remaining replicas
-// may be the last copy.
+// majorityLacksReplica reports whether so many voters report having no replica of g that the others can't form a
+// majority. The replicas were either removed on purpose with Host.Remove, or lost with their disks. Only an operator
+// can tell which, and the remaining replicas may hold the last copy of the data.
 func (p *planner) majorityLacksReplica(g *group) bool {
 	lost := p.missing(g)
 	voters := g.Voters()

@@ -42,7 +42,8 @@ func (p *planner) resume(id raft.PeerID) {
 	}
 }
 
-// Remaining returns the groups that list the process as a member, or whose replica it could still delete.
+// Remaining returns the groups that a drain has yet to remove from the process. Either the process is still a member of
+// the group, or it stores a leftover replica and accepts requests to delete replicas.
 func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	p := c.newPlanner()
 	p.purge(id)

@@ -29,7 +29,8 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	return ids
 }
 
-// shouldTransfer reports whether the leader is in noLeaders, and another voter would be a better leader.
+// shouldTransfer reports whether g's leader is on a process that operators want free of leaders, and a better voter can
+// take over.
 func (p *planner) shouldTransfer(g *group) bool {
 	if !slices.Contains(p.noLeaders, g.Leader) {
 		return false
@@ -44,8 +45,8 @@ func (p *planner) setLeader(g *group, id raft.PeerID) {
 	g.Leader = id
 }
 
-// spreadLeaders balances the leader counts as far as the replicas allow, with at most one transfer for each group. If
-// except names a process, that process gets no leader.
+// spreadLeaders plans leadership transfers, at most one per group, so that the processes lead about equally many
+// groups. The process given as except, if any, gets no leaders.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
@@ -74,7 +75,8 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 type transferGraph struct {
 	*planner
 	except raft.PeerID
-	// offers lists, for each pair, the groups that pair.from leads or once led, and that pair.to could lead.
+	// offers maps a pair of processes to the groups whose leadership could move from the first to the second. A list
+	// may contain stale entries, for groups that the first process no longer leads.
 	offers map[pair][]*group
 }
 
@@ -85,7 +87,7 @@ func (h *transferGraph) assign(g *group, leader raft.PeerID) {
 	}
 }
 
-// offer returns a group whose leadership can be transferred from at.from to at.to, or nil.
+// offer returns a group whose leadership can move from the first process of the pair to the second, or nil.
 func (h *transferGraph) offer(at pair) *group {
 	for list := h.offers[at]; len(list) > 0; list = h.offers[at] {
 		if g := list[len(list)-1]; g.Leader == at.from {
@@ -96,12 +98,13 @@ func (h *transferGraph) offer(at pair) *group {
 	return nil
 }
 
-// shiftOne moves one leadership away from the busiest process that has a path to a process with at least two leaders
-// fewer. It reports whether there was such a path.
+// shiftOne looks for a chain of leadership transfers from one process to another that leads at least two fewer groups.
+// It tries the busiest process first, plans the first chain that it finds, and reports whether it found one.
 func (h *transferGraph) shiftOne() bool {
 	order := h.ascending(h.leaders)
-	// The searches from all sources share the map via. If a busier source found no path through a process, a less busy
-	// source won't find one either.
+	// Run a breadth-first search from each process, busiest first. via maps each visited process to its predecessor.
+	// The searches share it, because a process that was a dead end for one search is also a dead end for the later
+	// ones.
 	via := map[raft.PeerID]raft.PeerID{}
 	for _, source := range slices.Backward(order) {
 		if via[source] != "" {

@@ -6,18 +6,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// usualVoters is the assumed size of a group if no process has reported any group.
+// usualVoters is the number of voters that an unreported group is assumed to have, if there is no reported group to go
+// by.
 //
-// A drain or a deletion is complete only when no replica is left, but all replicas of a group may be on processes that
-// don't answer. Such a group is assumed to have as many voters as the smallest reported group.
+// Before a drain or a deletion counts as complete, the planner checks whether a group could be running on the processes
+// that don't answer. Normally it assumes that such a group is as small as the smallest reported group.
 
 const usualVoters = 3
 
-// CheckAbsence returns an error if the process id has not answered, and may be a member of a group without any report
-// showing it. silent is the number of addresses that have not answered.
+// CheckAbsence returns an error if the given process may belong to a group without the reports showing it. That is
+// possible only if the process itself has not answered. The argument silent is the number of addresses that have not
+// answered.
 func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	if c[id] != nil {
-		return nil // the process has reported its replicas
+		// The process has answered, so its own report lists all its replicas.
+		return nil
 	}
 	p := c.newPlanner()
 	for _, g := range p.groups {
@@ -33,8 +36,9 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	return nil
 }
 
-// CheckEnd returns an error if a deleted group may still be serving: the reports don't establish its voters, and the
-// silent addresses could be a majority of them.
+// CheckEnd returns an error if a deleted group may still be serving. That is the case if its current voters are
+// unknown, and the processes that have not answered could be a majority of them. The argument silent is the number of
+// those processes.
 func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	p := c.newPlanner()
 	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {

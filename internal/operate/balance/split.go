@@ -8,11 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// views is one group as each of its replicas sees it.
+// views maps each process to its replica's report on one group.
 type views map[raft.PeerID]*Group
 
-// split reports whether the replicas form more than one group. Either the group was bootstrapped twice, or the majority
-// returned after a forced recovery. Terms and indexes don't show which side has the right data.
+// split reports whether the replicas form more than one group (split brain). Either the group was bootstrapped twice,
+// or a minority was forced to continue alone and the lost majority has come back. Terms and indexes don't show which
+// side has the right data.
 func (v views) split() bool {
 	for id, own := range v {
 		for otherID, other := range v {
@@ -27,8 +28,9 @@ func (v views) split() bool {
 	return false
 }
 
-// viable reports whether a replica leads, or a majority of its voters has the same configuration. Removed replicas
-// never form such a majority, because a majority of their voters has stored the change that removed them.
+// viable reports whether the replica on process id could be part of a working group: it is the leader, or a majority of
+// the voters in its configuration report that same configuration. A removed replica with an outdated configuration
+// never has such a majority, because most of those voters have stored the newer configuration.
 func (v views) viable(id raft.PeerID) bool {
 	own := v[id]
 	if !own.Has(id) {
@@ -50,8 +52,8 @@ func RecoveryOf(c *raft.Configuration) string {
 
 const noRecovery = "0-0"
 
-// ErrOtherSide describes a replica that a forced recovery has separated from its group. Only an operator may delete or
-// overwrite it.
+// ErrOtherSide describes a replica that was excluded when its group was forced to recover from a lost quorum. It may
+// have writes that the group lacks, so only an operator may delete or overwrite it.
 var ErrOtherSide = errors.New("a replica from the other side of a recovery, which may have " +
 	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To discard those writes, stop that " +
 	"process and empty its directory, or call Host.Remove there")
@@ -61,16 +63,16 @@ var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
 // Recovered reports whether the group has ever had a forced recovery.
 func (g *Group) Recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
 
-// otherSide reports whether replica has data, but does not report the same last forced recovery as g. replica may be
-// nil.
+// otherSide reports whether a forced recovery has separated the given replica from g: the replica has data, but the two
+// disagree on the group's last forced recovery. It returns false for a nil replica.
 func (g *Group) otherSide(replica *Group) bool {
 	return replica != nil && !replica.Empty && g.Recovery != "" && replica.Recovery != g.Recovery &&
 		(g.Recovered() || replica.Recovered())
 }
 
-// Recovery returns the "recovery" parameter for a request to delete the replica on a process. The parameter makes the
-// process keep a replica that a forced recovery has separated from the group. The result is empty if the process does
-// not support the parameter, or has reported no data.
+// Recovery returns the ID of g's last forced recovery, to be sent with a request to delete g's replica on the given
+// process. The process refuses if its replica has a different ID, because the replica may then have writes that the
+// group lacks. The result is empty if the process does not support this check, or its replica has no data.
 func (c Cluster) Recovery(g *Group, on raft.PeerID) string {
 	if view := c[on].view(g.ID); view != nil && view.Recovery != "" && !view.Empty {
 		return g.Recovery
