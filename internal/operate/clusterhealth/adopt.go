@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Adoptable returns the leader's report for each of the given groups that the directory group does not list yet. It
-// fails unless each has a leader, and all its members are processes of the cluster. The cluster would consider any
-// other member dead, and replace it.
+// Adoptable checks that the given groups can be added to the cluster's catalog, and returns their leaders' reports. It
+// skips groups that are already listed. Each group must have a leader, and all its members must have joined the
+// cluster. A member outside the cluster would be considered dead, and be replaced.
 func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
 	groups, holders := map[string]adminjson.ClusterGroup{}, map[string]raft.GroupID{}
 	for _, g := range v.Groups {
@@ -27,7 +27,8 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 			return nil, fmt.Errorf("no process that answers has the group %q", id)
 		case g.State != adminjson.Unlisted:
 			continue
-		case directory.CheckName(g.Name) != nil: // a backup of a group with an invalid name could not be restored
+		// Reject an invalid name, because the cluster could not restore a backup of such a group.
+		case directory.CheckName(g.Name) != nil:
 			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
 		case taken && groups[string(holder)].State == adminjson.Unlisted:
 			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s: adopt one of them",

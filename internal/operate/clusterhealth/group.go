@@ -14,16 +14,18 @@ import (
 
 // The kinds of problems of a member that has not reported on its group.
 const (
-	KindUnasked = "unasked" // its process has not answered, or was never asked
-	KindMissing = "missing" // its process has answered, but has no replica
+	// KindUnasked means that the member's process has not answered, or was never asked.
+	KindUnasked = "unasked"
+	// KindMissing means that the member's process has answered, but has no replica of the group.
+	KindMissing = "missing"
 )
 
 // Replica is what one process says about one group.
 type Replica struct {
 	On raft.PeerID
 	*adminjson.GroupRow
-	// Stranger is true if the replica belongs to another group of the same name. Its findings about other members are
-	// ignored.
+	// Stranger is true if the replica belongs to a different group that has the same name. Problems that such a replica
+	// reports about other members are ignored.
 	Stranger bool
 	// Starting is true if the replica has no term or leader to report yet.
 	Starting bool
@@ -31,7 +33,8 @@ type Replica struct {
 
 func (r Replica) leads() bool { return r.Spare != nil }
 
-// KnowsMore sorts the newest leader first, or else the replica with the newest configuration.
+// KnowsMore compares two replicas' reports on a group, so that the most up-to-date report sorts first. Leaders come
+// first, by descending term. Other replicas follow by descending configuration index.
 func KnowsMore(a, b *adminjson.GroupRow) int {
 	led := func(r *adminjson.GroupRow) raft.Term {
 		if r.Spare == nil {
@@ -49,16 +52,18 @@ type Group struct {
 	Best     Replica // the most up-to-date report, see KnowsMore
 	Members  []raft.PeerID
 
-	// First and Last are problems that the caller has found. They are listed before and after the others.
+	// First and Last are problems that the caller has found itself. Judge lists First before the problems that the
+	// replicas report, and Last after them.
 	First, Last []adminjson.Finding
 	// Absent returns the finding for a member that is not in Replicas, or the zero finding if that is no problem.
 	Absent func(raft.PeerID) adminjson.Finding
-	// Doubt, if set, returns a further reason to treat a member as unconfirmed, or the zero finding.
+	// Doubt, if set, lets the caller give its own reason why a member's health is uncertain. It returns the zero
+	// finding if there is none.
 	Doubt func(raft.PeerID) adminjson.Finding
 }
 
-// Judge returns the verdict on the whole group. A failed follower makes the group degraded, not unavailable. Members
-// that were not seen to work are reported only if no fault is known.
+// Judge returns the health of the whole group. A failed follower makes the group degraded, not unavailable. Members
+// whose health is merely unknown are listed as problems only if there is no definite problem.
 func (g *Group) Judge() (state string, problems, warnings []adminjson.Finding) {
 	if problems = g.faults(); len(problems) == 0 {
 		problems = g.doubts()
@@ -120,7 +125,9 @@ func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Fi
 	}
 	tell(g.Best, false)
 	for _, r := range g.Replicas {
-		if !r.Stranger && !r.leads() { // what a deposed leader says about others is out of date
+		// Skip replicas that claim to lead. The newest leader's findings are already merged, and those of a deposed
+		// leader are out of date.
+		if !r.Stranger && !r.leads() {
 			tell(r, false)
 		}
 	}
@@ -133,8 +140,8 @@ func (g *Group) doubts() (list []adminjson.Finding) {
 		if g.Doubt != nil {
 			f = g.Doubt(id)
 		}
-		// The leader may not have noticed yet that a member has restarted. So check that the member's own report has
-		// the same term and leader as the best report.
+		// The leader may not have noticed yet that a member has restarted. So check that the member itself reports the
+		// same term and leader as g.Best, the most up-to-date replica.
 		differs := slices.IndexFunc(g.Replicas, func(r Replica) bool {
 			return r.On == id && !r.Starting && (r.Term != g.Best.Term || r.Leader != g.Best.Leader)
 		})

@@ -23,7 +23,8 @@ const (
 	SyncTime = 2 * time.Second
 	// reportTime is how long the other processes have to answer.
 	reportTime = 3 * time.Second
-	// maxReportBytes has room for a problem in every group of a full Host.
+	// maxReportBytes limits the size of one process's health report. It suffices even if the process runs the maximum
+	// number of groups, and each has a problem.
 	maxReportBytes = 128 << 20
 
 	reportPath = "/cluster/report" // served only to other processes
@@ -46,10 +47,10 @@ func New(c Cluster, log *slog.Logger) *Monitor {
 	return o
 }
 
-// Close ends the requests of other processes.
+// Close cancels the requests that other processes have relayed to this one.
 func (o *Monitor) Close() { o.server.Close() }
 
-// Answer answers [Cluster.Call].
+// Answer handles a message that another process has sent with [Cluster.Call], as part of a relayed HTTP request.
 func (o *Monitor) Answer(ctx context.Context, from raft.PeerID, message []byte) ([]byte, error) {
 	return o.server.Answer(ctx, from, message)
 }
@@ -81,8 +82,9 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Look returns a view of the cluster whose reports were requested after the time since. Concurrent callers share one
-// view, so they cause no more requests than a single caller. The caller must not modify the result.
+// Look returns the health of the cluster. It reuses the cached view if that was requested after the given time, and
+// otherwise queries all processes. So concurrent callers share one set of requests. The caller must not modify the
+// result.
 func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	select {
 	case o.gathering <- struct{}{}:
@@ -93,7 +95,8 @@ func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	if o.last == nil || !o.last.Time.After(since) {
 		facts := o.gather(ctx)
 		if err := ctx.Err(); err != nil {
-			return nil, err // after a cancellation, the other processes would appear silent
+			// Discard the reports, because the canceled requests would make healthy processes appear to be down.
+			return nil, err
 		}
 		o.last = judge(facts)
 	}
