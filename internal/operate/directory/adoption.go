@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// adopt records an existing Raft group in the given phase. A Ready group replaces a record of the same name in the
-// phase Found, because that record may describe a leftover of a deleted group.
+// adopt adds an existing Raft group to the catalog, in the given phase. A working group (phase Ready) replaces an
+// unverified one (phase Found) of the same name, because the latter may be a leftover of a deleted group.
 func (s *State) adopt(c *Adopt, phase Phase, ch *Changes) error {
 	g, named := s.groups[c.Name]
 	name, recorded := s.names[c.ID]
@@ -45,23 +45,24 @@ func Made(id raft.GroupID) bool {
 	return ok && MarkedTag(tag)
 }
 
-// Claimable reports whether an earlier directory group generated the ID, and this one has no record of it. It also
-// returns the group's name.
+// Claimable reports whether the group is left over from an earlier directory group, and may be added to this one. That
+// is so if its ID has the generated form, but this directory group has never recorded it. Claimable also returns the
+// group's name.
 func (s *State) Claimable(id raft.GroupID) (name string, ok bool) {
 	_, recorded := s.names[id]
 	ended, _ := s.ended(id)
 	return s.NameOf(id), !recorded && !ended && Made(id)
 }
 
-// IsNew reports whether the directory group has never placed a group.
+// IsNew reports whether the directory group has never issued an ID for a new group.
 func (s *State) IsNew() bool { return len(s.series) == 0 }
 
-// Awaited returns the processes that a new directory group should wait for, because they may store groups that it does
-// not know yet. A process reports its groups before it joins, so Awaited returns the given members that have not
-// joined.
+// Awaited returns the processes that a new directory group should wait for, because they may store groups that are not
+// in its catalog yet. These are the given members that have not joined, since a process registers its groups before it
+// joins.
 //
-// inherits is true if processes have reported groups of an earlier directory group. The members of all recorded groups
-// are then awaited too.
+// The result inherits is true if the catalog contains groups that an earlier directory group created. In that case
+// Awaited also considers the members of every group in the catalog.
 func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID, inherits bool) {
 	if !s.IsNew() {
 		return nil, false

@@ -128,7 +128,8 @@ func (p *Place) check() error {
 	return errors.Join(errs...)
 }
 
-// TagAlphabet has the characters of a series' tag.
+// TagAlphabet lists the characters allowed in the random tag of a generated group ID, which has the form
+// "name.tag-number".
 const TagAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789"
 
 func (s Series) check() error {

@@ -11,30 +11,38 @@ import (
 
 // Command is a log entry of the directory group. Exactly one field is set. It is safe to repeat a command.
 type Command struct {
-	Join     *Join        `json:"join,omitempty"`
-	SetState *SetState    `json:"set_state,omitempty"`
-	Forget   raft.PeerID  `json:"forget,omitempty"` // see State.forget
-	Pause    *bool        `json:"pause,omitempty"`
-	Create   *Create      `json:"create,omitempty"`
-	Place    *Place       `json:"place,omitempty"`
-	Ready    raft.GroupID `json:"ready,omitempty"` // this group has committed an entry
-	Assign   []Assignment `json:"assign,omitempty"`
-	Delete   *Delete      `json:"delete,omitempty"`
-	Adopt    *Adopt       `json:"adopt,omitempty"`
+	Join     *Join     `json:"join,omitempty"`
+	SetState *SetState `json:"set_state,omitempty"`
+	// Forget removes the record of a process that is considered lost.
+	Forget raft.PeerID `json:"forget,omitempty"`
+	Pause  *bool       `json:"pause,omitempty"`
+	Create *Create     `json:"create,omitempty"`
+	Place  *Place      `json:"place,omitempty"`
+	// Ready marks the bootstrap of a new group as complete, after the group has committed an entry.
+	Ready  raft.GroupID `json:"ready,omitempty"`
+	Assign []Assignment `json:"assign,omitempty"`
+	Delete *Delete      `json:"delete,omitempty"`
+	Adopt  *Adopt       `json:"adopt,omitempty"`
 
-	Ended   []raft.GroupID `json:"ended,omitempty"`   // these groups have stopped serving
-	Release raft.Index     `json:"release,omitempty"` // frees the names reserved up to this index
-	Claim   *Claim         `json:"claim,omitempty"`
+	Ended []raft.GroupID `json:"ended,omitempty"` // these groups have stopped serving
+	// Release allows the names of deleted groups to be reused, if their deletion finished at or before this log index.
+	Release raft.Index `json:"release,omitempty"`
+	Claim   *Claim     `json:"claim,omitempty"`
 
-	Stage    *Stage       `json:"stage,omitempty"`
-	Activate raft.GroupID `json:"activate,omitempty"` // this staged group has restored its backup
+	Stage *Stage `json:"stage,omitempty"`
+	// Activate completes a restore: the group with this ID has applied the backup, and takes over the name of the group
+	// that it replaces.
+	Activate raft.GroupID `json:"activate,omitempty"`
 
-	// NoLeaders keeps leaders off this process, until a SetState makes it active.
+	// NoLeaders marks a process that should not lead groups. A SetState command that makes the process active clears
+	// the mark.
 	NoLeaders raft.PeerID `json:"no_leaders,omitempty"`
 
-	// Only format version 1 needs Enlist and Dropped. See [Group.Counted].
-	Enlist  *Replica `json:"enlist,omitempty"`  // this replica of a Ready group is about to be started
-	Dropped *Replica `json:"dropped,omitempty"` // this replica of a Deleting group is gone permanently
+	// Enlist and Dropped track which replicas exist. Only format version 1 needs them, because it completes a group's
+	// deletion by counting the remaining replicas.
+	Enlist *Replica `json:"enlist,omitempty"` // this replica of a Ready group is about to be started
+	// Dropped reports that a replica of a group that is being deleted is permanently gone.
+	Dropped *Replica `json:"dropped,omitempty"`
 }
 
 // Join registers a process, or updates its record. It preserves the drain state that operators have set.
@@ -46,8 +54,8 @@ type Join struct {
 	Empty bool `json:"empty,omitempty"`
 }
 
-// SetState drains a process, retires it, or makes it active again. Only [Join].Empty ends a
-// retirement.
+// SetState drains a process, retires it, or makes it active again. A retired process can become active only by joining
+// again with an empty data directory.
 type SetState struct {
 	ID    raft.PeerID  `json:"id"`
 	State notice.State `json:"state"`
@@ -59,18 +67,20 @@ type Create struct {
 	Limit int    `json:"limit"` // the maximum number of groups
 }
 
-// Place assigns IDs and initial voters to groups. After a failed bootstrap, it replaces those of the failed attempt.
-// The IDs are numbered from First. First must be the next number in the [Series] with this Tag, or 1 for a new series.
+// Place assigns IDs and initial voters to new groups, or assigns fresh ones after a failed bootstrap. The IDs have the
+// form "name.tag-number", with consecutive numbers that start at First. First must follow the last number issued with
+// Tag, or be 1 for a new tag.
 type Place struct {
 	Tag    string      `json:"tag"`
 	First  uint64      `json:"first"`
 	Groups []Placement `json:"groups"`
 }
 
-// Placement is the part of a [Place] for one group.
+// Placement names one new group and its initial voters, in a [Place] command.
 type Placement struct {
 	Name string `json:"name"`
-	// Was must equal the record's [Group.Changed], or the placement is ignored as stale.
+	// Was is the log index at which the group's record had last changed when this placement was planned. If the record
+	// has changed since, the placement is ignored.
 	Was      raft.Index `json:"was"`
 	Founders []Founder  `json:"founders"`
 }
@@ -85,8 +95,9 @@ type Assignment struct {
 	Term     raft.Term     `json:"term,omitempty"` // the term of the leader that reported the configuration
 }
 
-// Follows reports whether the assignment has a later configuration than the record g. The index alone is not enough,
-// because a forced recovery may continue from a shorter log. Format version 1 has only the index.
+// Follows reports whether the assignment has a later configuration than the record g. It compares terms before indexes,
+// because a forced recovery from a replica with a shorter log can make the index go backward. In format version 1 the
+// terms are always 0.
 func (a Assignment) Follows(g Group) bool {
 	known := raft.LogID{Term: g.Term, Index: g.Conf}
 	return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})
@@ -96,7 +107,8 @@ func (a Assignment) Follows(g Group) bool {
 type Delete struct {
 	Name    string     `json:"name"`
 	Created raft.Index `json:"created"`
-	ByLog   bool       `json:"by_log,omitempty"` // see [Group]
+	// ByLog is true if the group is to stop by committing a final entry in its own log; see [Group].
+	ByLog bool `json:"by_log,omitempty"`
 }
 
 // Replica names the replica of a group on a process.
@@ -116,7 +128,8 @@ type Adopt struct {
 	Life     uint64        `json:"life,string,omitempty"`
 }
 
-// Claim records a group of which a process stores a replica. The phase is Ready if Works is set, and Found otherwise.
+// Claim is the command with which a process registers a group that it has found on its disk. If Works is true, the
+// group is known to work, and enters the phase Ready. Otherwise it enters the phase Found.
 type Claim struct {
 	Adopt
 	Works bool `json:"works,omitempty"`
@@ -134,13 +147,17 @@ var (
 		"directory")
 )
 
-// Changes says what some commands have touched.
+// Changes collects which parts of the state were modified by calls of [State.Apply].
 type Changes struct {
-	All       bool           // the state was replaced, so anything may have changed
-	Processes bool           // a process record or Paused has changed
-	Names     []string       // the names whose records were changed or removed
-	Groups    []raft.GroupID // the old and new IDs of those records
-	Placed    []raft.GroupID // the IDs in Groups that a Place has just issued
+	All bool // the state was replaced, so anything may have changed
+	// Processes is true if the record of a process has changed, or repair was paused or resumed.
+	Processes bool
+	Names     []string // the names whose records were changed or removed
+	// Groups lists the IDs of the groups whose records were changed or removed. If a group got a new ID, both IDs are
+	// listed.
+	Groups []raft.GroupID
+	// Placed lists the IDs that were just issued to new groups. It is a subset of Groups.
+	Placed []raft.GroupID
 }
 
 // Apply applies a valid command, and adds what it changed to ch. An error means that the command was rejected.
@@ -195,7 +212,7 @@ func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 	return nil
 }
 
-// change stores a record that the current command has modified, and notes the modification in ch.
+// change stores the modified group record g, and adds the group's name and ID to the change set ch.
 func (s *State) change(g Group, ch *Changes) {
 	if before := s.groups[g.Name].ID; before != g.ID && before != "" {
 		ch.Groups = append(ch.Groups, before)
@@ -259,8 +276,9 @@ func (s *State) setNoLeaders(id raft.PeerID) error {
 	return nil
 }
 
-// forget removes a process that is considered lost, so that deletions no longer wait for it. If the process still runs,
-// it joins again. Its drain state is kept in departed, because the process may never have learned of the drain.
+// forget removes a process that is considered lost, so that group deletions no longer wait for it. If the process is in
+// fact alive, it will join again. For that case s.departed remembers whether it was drained or retired, which the
+// process itself may never have learned.
 func (s *State) forget(id raft.PeerID, ch *Changes) {
 	if p, known := s.processes[id]; known && p.State != notice.Active {
 		s.departed = append(s.departed[max(0, len(s.departed)+1-maxDeparted):], SetState{id, p.State})

@@ -7,10 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Format version 1 completes a deletion by counting the remaining replicas. This file replays logs of that version, and
-// handles deletions while any process still runs it.
+// In format version 1, the deletion of a group is complete once too few of its replicas remain to form a majority. This
+// file implements that rule. It is needed to replay old logs, and while any process still runs version 1.
 
-// Counted reports whether the group is being deleted by the rules of version 1.
+// Counted reports whether the group is being deleted as in format version 1, which counts the remaining replicas until
+// they can't form a majority.
 func (g Group) Counted() bool { return g.Phase == Deleting && !g.ByLog }
 
 func (s *State) enlist(r *Replica, ch *Changes) error {
@@ -50,7 +51,8 @@ func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
 	}
 }
 
-// endIfNoMajority stores g, or removes it and frees its name if too few replicas remain for a majority.
+// endIfNoMajority completes the deletion of g, and frees its name, if too few replicas remain to form a majority.
+// Otherwise it stores the updated record.
 func (s *State) endIfNoMajority(g Group, ch *Changes) {
 	if len(g.Replicas) > g.Voters/2 {
 		s.change(g, ch)

@@ -20,7 +20,7 @@ type candidate struct {
 	works bool
 }
 
-// NewPlacer returns a Placer that prefers the processes which work.
+// NewPlacer returns a Placer that prefers healthy processes. The works function reports whether a process is healthy.
 func NewPlacer(s *State, works func(raft.PeerID) bool) *Placer {
 	p := new(Placer)
 	for _, process := range s.Processes() {
@@ -31,8 +31,9 @@ func NewPlacer(s *State, works func(raft.PeerID) bool) *Placer {
 	return p
 }
 
-// Choose returns n initial voters with a working majority, or nil. It spreads them over the zones, and then prefers the
-// processes with the fewest replicas, counting its earlier choices.
+// Choose picks n initial voters for a new group. It prefers healthy processes, then different zones, and then the
+// processes with the fewest replicas, including replicas from earlier calls. It returns nil if fewer than n processes
+// have room, or if the healthy ones would not be a majority.
 func (p *Placer) Choose(n int) (founders []Founder) {
 	var rest, chosen []*candidate
 	for i := range p.candidates {
@@ -71,7 +72,8 @@ func (c *candidate) handicap() int {
 	return 1
 }
 
-// Room returns how many processes take replicas, and how many groups of n replicas fit on them.
+// Room returns how many processes accept new replicas, and how many groups of n replicas fit on those processes in
+// total.
 func (s *State) Room(n int) (processes, groups int) {
 	var limits []int
 	places := 0
@@ -83,8 +85,8 @@ func (s *State) Room(n int) (processes, groups int) {
 	if len(limits) < n {
 		return len(limits), 0
 	}
-	// A process has at most one replica of each group, so the largest processes may be unable to use all their
-	// capacity.
+	// Dividing the total capacity by n can overestimate, because a process hosts at most one replica of each group. So
+	// for each k below n, set aside the k largest processes, and require room for n-k replicas per group on the rest.
 	slices.Sort(limits)
 	groups = MaxGroups
 	for large := range n {

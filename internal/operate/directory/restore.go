@@ -8,25 +8,27 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A backup is restored into a staged group, which is bootstrapped, repaired and moved like any other, but under a name
-// that no client can use. It gets the real name once it has the data, and the previous group of that name is deleted.
+// A backup is restored into a new, hidden group, called a staged group. It is managed like any other group, but has a
+// name that no client can use. Once it has the data, the original group is deleted, and the staged group takes over the
+// name.
 
 const stagedSuffix = "~restore"
 
-// StagedName returns the name of the record of the group that is staged for a name.
+// StagedName returns the internal name of the hidden group into which a backup of the named group is restored.
 func StagedName(name string) string { return name + stagedSuffix }
 
 // RealName undoes [StagedName]. It returns any other name as it is.
 func RealName(name string) string { return strings.TrimSuffix(name, stagedSuffix) }
 
-// Staged reports whether the group waits for a backup.
+// Staged reports whether g is the hidden target of a restore that has not finished yet.
 func (g Group) Staged() bool { return RealName(g.Name) != g.Name }
 
-// Restoring is the phase that [State.Resolve] gives to a name which has only a staged group. No
-// record has it.
+// Restoring is the phase that [State.Resolve] reports for a name that has no group at present, but is being restored
+// from a backup. It is never stored.
 const Restoring Phase = "restoring"
 
-// Resolve returns the record of a name as clients see it. Its Phase is empty if there is none.
+// Resolve looks up a group name on behalf of a client. If the name has no group but is being restored from a backup,
+// the result has the phase Restoring. If the name is unknown, the result is the zero Group.
 func (s *State) Resolve(name string) Group {
 	if g, exists := s.groups[name]; exists && !g.Staged() {
 		return g
@@ -37,18 +39,20 @@ func (s *State) Resolve(name string) Group {
 	return Group{}
 }
 
-// Stage records a staged group for each name, replacing an earlier staged group. If First is 0, it only prevents the
-// names from being created, and neither places nor replaces a group.
+// Stage begins a restore. For each name, it creates a hidden group that will receive the backup, and discards the
+// hidden group of any earlier attempt. If the field First is 0, Stage only reserves the names, so that clients can't
+// create them.
 type Stage struct {
-	Names []string   `json:"names"`
-	First raft.Index `json:"first,omitempty"` // see [Group]
-	Limit int        `json:"limit"`           // the maximum number of groups
+	Names []string `json:"names"`
+	// First is the index at which the logs of the new groups begin.
+	First raft.Index `json:"first,omitempty"`
+	Limit int        `json:"limit"` // the maximum number of groups
 }
 
 const (
-	// MaxStaged is how many names a Stage may have.
+	// MaxStaged is the maximum number of group names in one [Stage] command.
 	MaxStaged = 256
-	// MaxFirst is the limit of node.Options.FirstIndex.
+	// MaxFirst is the highest index at which a group's log may begin. It equals the limit on node.Options.FirstIndex.
 	MaxFirst = 1 << 62
 )
 
@@ -81,16 +85,16 @@ func (s *State) stage(c *Stage, ch *Changes) error {
 		} else if exists {
 			s.end(before, ch)
 		}
-		// Keep First and Origin from the earlier staged group. They derive from the group that is being replaced, which
-		// may be gone by now.
+		// Carry over the fields First and Origin from any earlier restore attempt. They were derived from the group
+		// that the restore replaces, which may have been deleted by now.
 		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index,
 			First: max(c.First, before.First), Origin: before.Origin}, ch)
 	}
 	return nil
 }
 
-// activate gives a staged group its real name. If another group has the name, activate begins to delete that group, and
-// the command must be repeated once the name is free.
+// activate completes a restore by renaming the hidden group that has received the backup. If the old group still has
+// the name, activate begins to delete the old group, and the command must be repeated once the name is free.
 func (s *State) activate(id raft.GroupID, ch *Changes) error {
 	g, _ := s.GroupByID(id)
 	if g.Phase != Ready {

@@ -20,7 +20,8 @@ import (
 // GroupID is the ID of the directory group.
 const GroupID raft.GroupID = "jraft.directory"
 
-// The limits of a cluster. Commands carry them, so that a release may change them.
+// These are the size limits of a cluster. The proposer copies the limit into each command, so that all members apply
+// the command alike even if a later release changes the values.
 const (
 	MaxProcesses = 256
 	MaxGroups    = 100_000
@@ -41,7 +42,8 @@ type Process struct {
 	MaxGroups int               `json:"max_groups"`
 	Run       uint64            `json:"run,string"` // the run ID, chosen anew at each start
 	State     notice.State      `json:"state,omitempty"`
-	NoLeaders bool              `json:"no_leaders,omitempty"` // leads a group only if no other voter can
+	// NoLeaders is true if the process should lead a group only when no other voter can.
+	NoLeaders bool `json:"no_leaders,omitempty"`
 }
 
 // Peer returns the process as a member.
@@ -50,14 +52,19 @@ func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 // Phase is the stage of a group's lifecycle.
 type Phase string
 
-// The phases, in order. Only a Ready group gets requests, so a Placing or Founding group has no data, and can be
-// abandoned at any time. [State.GivenUp] describes an exception after a rollback.
+// These are the phases of a group, in order. Only a Ready group gets requests. So a group in the phase Placing or
+// Founding has no data, and can be abandoned at any time. The exception is a catalog that was rolled back to an earlier
+// state; see [State.GivenUp].
 const (
-	Placing  Phase = "placing"  // the group has only a name
-	Founding Phase = "founding" // the initial voters elect their first leader
-	Found    Phase = "found"    // created by an earlier directory group, and not yet seen to work
-	Ready    Phase = "ready"
-	Deleting Phase = "deleting" // the group may still have a majority
+	Placing Phase = "placing" // the group has only a name
+	// Founding means that the group is being bootstrapped: its initial voters are electing their first leader.
+	Founding Phase = "founding"
+	// Found means that a process has found the group on its disk, left over from before the cluster's catalog was
+	// recreated. The group is not yet known to work.
+	Found Phase = "found"
+	Ready Phase = "ready"
+	// Deleting means that the deletion has begun, but a majority of the group's replicas may still be running.
+	Deleting Phase = "deleting"
 )
 
 // Group is the record of a group. Its slices are never changed in place.
@@ -66,26 +73,32 @@ type Group struct {
 	ID      raft.GroupID `json:"id,omitempty"` // the Raft group's ID; empty while Placing
 	Phase   Phase        `json:"phase"`
 	Created raft.Index   `json:"created"` // the index of the command that created this record
-	Changed raft.Index   `json:"changed"` // the index of the command that last changed it
+	// Changed is the log index of the command that last modified this record.
+	Changed raft.Index `json:"changed"`
 
 	Founders []Founder `json:"founders,omitempty"` // the initial voters, set only while Founding
-	// First is the index at which the log of a staged group begins. The group is not placed while First is 0.
+	// First is set while the group is the target of a restore, and is the index at which its log begins. Such a group
+	// is not bootstrapped while First is 0.
 	First raft.Index `json:"first,omitempty"`
 	// Origin is the ID that the group had before the first restore replaced it. It is empty if no restore has done so.
 	Origin raft.GroupID `json:"origin,omitempty"`
-	// Life is the life ID of an adopted group. It distinguishes the group from others with the same ID on other Hosts.
+	// Life is the random ID that the group's first leader chose, which distinguishes it from unrelated groups with the
+	// same group ID. It is set only if the group existed before it was added to the catalog.
 	Life uint64 `json:"life,string,omitempty"`
 
-	// Replicas lists the members to which requests are routed. They come from the configuration at index Conf, which a
-	// leader reported in Term. Voters is the number of voters in that configuration. The group may have moved since.
+	// Replicas lists the members to which requests are routed, and may be out of date. It is copied from the group's
+	// configuration at log index Conf, as reported by the leader of term Term. Voters is the number of voters in that
+	// configuration.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
 	Term     raft.Term     `json:"term,omitempty"`
 
-	// Joining lists the targets of moves. Format version 1 adds them to Replicas when it deletes the group.
+	// Joining lists the processes to which replicas of the group are being moved. In format version 1, deleting the
+	// group adds them to Replicas, so that their replicas are counted too.
 	Joining []raft.PeerID `json:"joining,omitempty"`
-	// ByLog is true if a Deleting group stops by committing an entry in its own log. Otherwise see [Group.Counted].
+	// ByLog says how the deletion of the group completes. If it is true, the group commits a final entry in its own
+	// log. If it is false, replicas are removed until no majority remains; see [Group.Counted].
 	ByLog bool `json:"by_log,omitempty"`
 }
 
@@ -96,44 +109,47 @@ func (g Group) Lineage() raft.GroupID { return cmp.Or(g.Origin, g.ID) }
 // Lists reports whether a process is one of the Replicas.
 func (g Group) Lists(id raft.PeerID) bool { return slices.Contains(g.Replicas, id) }
 
-// Founder is an initial voter of a group. The process may bootstrap the group only while it has this run ID.
+// Founder is an initial voter of a group. Run identifies one start of the voter's process: after a restart, the process
+// may no longer bootstrap the group.
 type Founder struct {
 	ID   raft.PeerID `json:"id"`
 	Addr string      `json:"addr"`
 	Run  uint64      `json:"run,string"`
 }
 
-// Series is a sequence of group IDs that share a tag; see [NewID]. The numbers 1 to Last have been issued.
+// Series tracks the generated group IDs, of the form "name.tag-number", that share one tag; see [NewID]. The numbers 1
+// to Last have been issued.
 type Series struct {
 	Tag  string `json:"tag"`
 	Last uint64 `json:"last"`
-	// GivenUp lists the numbers of abandoned bootstrap attempts in ascending order. Consecutive numbers share a span,
-	// so the list does not grow while a cluster keeps failing to bootstrap groups.
+	// GivenUp lists, in ascending order, the sequence numbers of the group IDs whose bootstrap was abandoned. They are
+	// stored as ranges, so that the list does not grow while one bootstrap after another fails.
 	GivenUp []Span `json:"given_up,omitempty"`
 }
 
-// Span is the numbers from First to Last.
+// Span is an inclusive range of the sequence numbers in generated group IDs.
 type Span struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 }
 
-// Tombstone records the deletion of an adopted group.
+// Tombstone records the deletion of a group whose ID this directory group did not generate.
 type Tombstone struct {
 	ID   raft.GroupID `json:"id"`
 	Life uint64       `json:"life,string,omitempty"`
 }
 
 const (
-	// TagBytes is the length of a series' tag.
+	// TagBytes is the length of the tag in a generated group ID, which has the form "name.tag-number".
 	TagBytes = 6
-	// MaxInSeries is the highest number that fits into an id.
+	// MaxInSeries is the highest sequence number that fits into a generated group ID.
 	MaxInSeries = 99_999_999
-	// maxSeries limits how many [Series] the state remembers, and is part of the format. Once a series is dropped,
-	// leftover replicas of its deleted groups are never removed.
+	// maxSeries limits how many sequences of generated group IDs ([Series]) the state remembers. The value is part of
+	// the format. Once the oldest sequence is dropped, its deleted groups are no longer recognized as deleted, so their
+	// leftover replicas are never removed.
 	maxSeries = 4096
-	// maxDeparted limits State.departed, and is part of the format. A process that was dropped from that list rejoins
-	// in the state that it reports itself.
+	// maxDeparted limits how many removed processes the state remembers as drained or retired. The value is part of the
+	// format. If a process rejoins after its entry was evicted, the drain state that it reports itself is used.
 	maxDeparted = 4096
 )
 
@@ -155,22 +171,28 @@ func splitID(id raft.GroupID) (name, tag string, number uint64, ok bool) {
 
 // State is the directory group's state at one index of its log. Its zero value is not usable, see [New].
 type State struct {
-	Index  raft.Index // the index of the last applied command
-	Paused bool       // nothing is repaired or balanced
+	Index raft.Index // the index of the last applied command
+	// Paused is true while an operator has paused automatic repair and balancing.
+	Paused bool
 
-	version   uint32 // see [Command.Version]
+	// version is the highest format version among the applied commands; see [Command.Version].
+	version   uint32
 	processes map[raft.PeerID]Process
 	groups    map[string]Group
-	// series is sorted oldest first. The GivenUp lists are never modified in place.
+	// series lists the sequences of group IDs that have been issued, oldest first. The GivenUp slice of an element is
+	// replaced, never modified in place.
 	series []Series
-	// departed lists the processes that were forgotten while drained or retired, oldest first.
+	// departed lists the drained or retired processes whose records were removed, oldest first. A process that rejoins
+	// gets its state back from this list.
 	departed []SetState
-	// tombstones holds the deleted groups whose IDs belong to no series.
+	// tombstones records the deleted groups whose IDs this directory group did not generate. A generated ID needs no
+	// tombstone, because s.series shows that it was issued.
 	tombstones map[raft.GroupID]Tombstone
-	// reserved maps each name that is [State.Reserved] to the index at which its group ended.
+	// reserved holds the names of deleted groups that may not be reused yet, each with the log index at which the
+	// deletion finished.
 	reserved map[string]raft.Index
 
-	// The remaining fields are derived from groups.
+	// The remaining fields are lookup tables that are derived from the groups map.
 	names  map[raft.GroupID]string
 	load   map[raft.PeerID]int
 	phases map[Phase]map[string]bool
@@ -241,7 +263,8 @@ func (s *State) In(phase Phase) iter.Seq[Group] {
 	}
 }
 
-// Issued returns the last number issued in the series with this tag, or 0 if there is no such series.
+// Issued returns the highest number among the group IDs "name.tag-number" that were issued with this tag, or 0 if the
+// tag is unknown.
 func (s *State) Issued(tag string) uint64 {
 	if at := s.seriesAt(tag); at >= 0 {
 		return s.series[at].Last
@@ -277,7 +300,8 @@ func findSpan(spans []Span, number uint64) (at int, found bool) {
 	return at, at < len(spans) && spans[at].First <= number
 }
 
-// giveUp records that the bootstrap of a group was abandoned. It ignores IDs whose series is no longer remembered.
+// giveUp records that the bootstrap of a group was abandoned. It does nothing if the state no longer remembers issuing
+// the ID.
 func (s *State) giveUp(id raft.GroupID) {
 	_, tag, number, ok := splitID(id)
 	if !ok || number > s.Issued(tag) {
@@ -306,28 +330,32 @@ func (s *State) Dead(id raft.GroupID) bool {
 	return ended && !givenUp
 }
 
-// GivenUp reports whether the bootstrap of a Raft group was abandoned. That is not a deletion: after a rollback, the
-// directory group may abandon a group that had been Ready. So only replicas without data may be dropped, and the group
-// can be adopted.
+// GivenUp reports whether the bootstrap of a Raft group was abandoned.
+//
+// Such a group must not be treated as deleted. If the catalog was rolled back to an earlier state, it may have
+// abandoned a group that already holds client data. So only empty replicas may be removed, and the group can be added
+// to the catalog again.
 func (s *State) GivenUp(id raft.GroupID) bool {
 	_, givenUp := s.ended(id)
 	return givenUp
 }
 
-// Life returns the life ID of an adopted group, even after its deletion. It returns 0 for other groups.
+// Life returns the group's life ID, the random ID that its first leader chose, even after the group's deletion. It is
+// known only for groups that existed before they were added to the catalog, and is 0 for others.
 func (s *State) Life(id raft.GroupID) uint64 {
 	g, _ := s.GroupByID(id)
 	return cmp.Or(g.Life, s.tombstones[id].Life)
 }
 
-// MarkedTag reports whether a tag looks generated: it begins with a digit, and its checksum is a multiple of 32. This
-// distinguishes generated IDs from one like "db.shards-1" that a program has chosen.
+// MarkedTag reports whether the tag in a group ID of the form "name.tag-number" looks generated. Generated tags begin
+// with a digit, and have a checksum that is a multiple of 32. This distinguishes them from an ID like "db.shards-1"
+// that an application has chosen.
 func MarkedTag(tag string) bool {
 	return '0' <= tag[0] && tag[0] <= '9' && raft.Checksum([]byte(tag))%32 == 0
 }
 
-// NameOf returns the name of a Raft group. For a group without a record, it returns the name within a generated ID, or
-// else the whole ID.
+// NameOf returns the name of the group with this ID. If the group has no record, NameOf returns the name part of a
+// generated ID ("name.tag-number"), and any other ID unchanged.
 func (s *State) NameOf(id raft.GroupID) string {
 	if name, ok := s.names[id]; ok {
 		return RealName(name)

@@ -2,8 +2,9 @@ package directory
 
 import "slices"
 
-// Version is the newest version of the format. Members pass it as node.Options.Version, so the directory group reaches
-// it once all members support it. Until then only commands of version 1 enter the log.
+// Version is the newest format version of the directory group's commands and state. Each member announces it in
+// node.Options.Version, and the group upgrades once all members support it. Until then only commands of version 1 enter
+// the log.
 const Version = 2
 
 // Version returns the format version that a member needs to apply the command. A state's version is the highest version
