@@ -1,11 +1,13 @@
-// Package discovery lets machines with the same configuration find their group, or agree on its initial voters. See
+// Package discovery lets machines with the same settings find their Raft group, or agree on its initial voters. See
 // docs/internals/decisions/0017-seeds-agree-on-the-founders.md.
 //
-// An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own. The agent does no
-// I/O: package autopilot or the simulator sends and waits.
+// Each machine runs an [Agent], which works in rounds. In a round it sends a [Card], a description of its machine, to
+// some addresses, and each recipient replies with its own card. The agent does no I/O itself: package autopilot or the
+// simulator delivers the messages.
 //
-// Requests may come from anywhere, because a machine of another deployment may have had this address before. So an
-// agent learns of its group only from replies, and calls only its seeds and the addresses that they name.
+// An incoming request may come from an unrelated deployment that once used this machine's address. So an agent learns
+// about its group only from replies to its own requests. It sends those only to its configured seed addresses, and to
+// addresses that the seeds name.
 package discovery
 
 import (
@@ -20,20 +22,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Times, in rounds.
+// These durations are measured in rounds of the discovery protocol.
 const (
-	// RoundsPerTimeout is how many pauses between rounds make an election timeout.
+	// RoundsPerTimeout sets the pause between discovery rounds, which is the election timeout divided by this number.
 	RoundsPerTimeout = 2
 
-	// announceEvery is the interval at which a leader sends its card to the seeds.
+	// announceEvery is the interval, in discovery rounds, at which a leader announces its group to the seeds.
 	announceEvery = RoundsPerTimeout
 	// bootstrapWaitRounds delays a bootstrap, so that an existing group has time to announce itself.
 	bootstrapWaitRounds = 4 * RoundsPerTimeout
-	// callerExpiryRounds is when a caller is forgotten. It must exceed the duration of the longest round.
+	// callerExpiryRounds is how many rounds an agent remembers a machine after that machine's last request. This time
+	// must exceed the duration of the slowest round.
 	callerExpiryRounds = 6 * RoundsPerTimeout
 )
 
-// maxCallers limits how many callers an agent remembers. Callers that don't fit will call again.
+// maxCallers limits how many senders of requests an agent remembers. Dropping further senders is harmless, because they
+// repeat their requests.
 const maxCallers = 64
 
 // Options configure an agent.
@@ -41,7 +45,8 @@ type Options struct {
 	Self raft.Peer // a witness has the priority [raft.Witness]
 	// Expect is the number of initial voters. If it is 0, this machine takes no part in a bootstrap.
 	Expect int
-	// Terms is a checksum of the settings that determine the bootstrap quorum.
+	// Terms is a checksum of the seed settings, which determine the bootstrap quorum. Machines bootstrap together only
+	// if their checksums match. It is unrelated to Raft terms.
 	Terms uint32
 	// Unanimous requires all seeds to agree. It is set if the seeds come from a DNS name: machines may then see
 	// different lists, whose majorities need not overlap.
@@ -52,14 +57,16 @@ type Options struct {
 	Save   func(Record) error // returns when the record is durable
 }
 
-// Member is what the agent needs to know of the member on its machine, once that runs.
+// Member is the status of the Raft member on the agent's machine. It is available once that member has started.
 type Member struct {
 	Configuration raft.Configuration
 	Commit        raft.Index
 	Leader        raft.Peer
 	Removed       bool
 	Silent        []raft.PeerID // the members that this leader does not hear
-	NeedsLeader   bool          // see handover.go
+	// NeedsLeader is true if this process can't work until it reaches the leader. If it fails to, it asks the other
+	// members for a leadership transfer; see handover.go.
+	NeedsLeader bool
 }
 
 // Agent runs the discovery protocol for one machine. It is not safe for concurrent use.
@@ -70,7 +77,7 @@ type Agent struct {
 	member *Member
 
 	round      int
-	seeds      []string // the seeds of the current round
+	seeds      []string
 	callers    []caller
 	extraAddrs []string // addresses to call in the next round, besides the seeds
 	attempt    attempt
@@ -84,19 +91,21 @@ type Agent struct {
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
 	missedFrom   int    // the round in which missedLeader was set
 
-	leaving       bool
-	leaveRequests map[raft.PeerID]int // members that have asked to be removed, and in which round
+	leaving bool
+	// leaveRequests maps each member that has asked to be removed to the discovery round of its latest request.
+	leaveRequests map[raft.PeerID]int
 }
 
-// caller is a machine that has recently sent its card in a request. A reply never creates a caller, because the
-// transport authenticates only the sender of a request. A request goes to an address, and any machine there may answer.
+// caller is a machine that has recently sent a discovery request to this agent. Machines that have only replied don't
+// count, because the transport authenticates only the sender of a request. A reply comes from whichever machine has the
+// dialed address.
 type caller struct {
 	Card
 	round   int
 	applies bool
 }
 
-// New returns an agent with the record that was saved last, or the zero one.
+// New returns an agent. r is the record that was last passed to Options.Save, or the zero Record on the first start.
 func New(o Options, r Record) (*Agent, error) {
 	a := &Agent{o: o, rand: rand.New(rand.NewPCG(o.Random, 0)), record: r}
 	a.attempt.wait = bootstrapWaitRounds
@@ -118,9 +127,9 @@ func (a *Agent) save(r Record) error {
 	return err
 }
 
-// Settled reports whether the member may start, and returns its initial peers. It returns peers only if this machine
-// was chosen as an initial voter with its current data directory: an initial voter that has lost its disk must not
-// bootstrap again.
+// Settled reports whether the local Raft member may start, because the group exists or its initial voters have been
+// chosen. It returns the initial voters only if this machine is one of them, and still has the data directory with
+// which it was chosen. A voter that has lost its disk must not bootstrap again.
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
 	if r.founds() {
@@ -129,7 +138,8 @@ func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	return peers, r.settled()
 }
 
-// Origin returns the origin of the group that the seeds have agreed on, or 0 if it is not known.
+// Origin returns the checksum of the group's initial peers, which identifies the group that the seeds have agreed on.
+// It returns 0 if the checksum is not known.
 func (a *Agent) Origin() uint32 { return a.record.Origin }
 
 // Waiting returns why this machine is not in its group yet, or "" if the agent knows no reason.
@@ -155,7 +165,8 @@ func (a *Agent) Waiting() string {
 // Observe passes the member's current status to the agent.
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
-	// A member that runs before the bootstrap has an outcome had a log before it got an autopilot, so its group exists.
+	// Record that the group exists if it has committed an entry. It also exists if the member is running although
+	// discovery has not finished, because the member then has a log from before the autopilot was enabled.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
 	if r := a.recordWithIdentity(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
 		r.Copy != a.record.Copy {
@@ -167,8 +178,9 @@ func (a *Agent) Observe(m Member) error {
 	return err
 }
 
-// recordWithIdentity returns the record, updated with the origin and life ID from the member's log. A member forgets
-// its commit index at a restart, so the record stores the life ID only once that is known to be committed.
+// recordWithIdentity returns the agent's record, with the group's identifiers Origin and Life updated from the member's
+// configuration. Life is copied only once it is known to be committed. The record preserves that knowledge across
+// restarts, at which the member forgets its commit index.
 func (a *Agent) recordWithIdentity() Record {
 	r := a.record
 	if m := a.member; m != nil {
@@ -182,7 +194,8 @@ func (a *Agent) recordWithIdentity() Record {
 	return r
 }
 
-// learn stores the outcome of the bootstrap, which is final.
+// learn saves the news that the group exists, or that its initial voters have been chosen, if told contains it. Neither
+// fact is ever revoked.
 func (a *Agent) learn(told *Record) error {
 	switch r := &a.record; {
 	case told.Exists && !r.Exists:
@@ -209,8 +222,9 @@ func (a *Agent) card() Card {
 	if m := a.member; m != nil {
 		conf := &m.Configuration
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
-		// A member with imported data must not apply to join a group. It has no life ID until it has led, and not every
-		// leader compares origins, so a different group might add it.
+		// A member that starts from imported data must not ask to join a group, because an unrelated group might add
+		// it. Until the member has been leader, it lacks the random life ID that tells groups apart. Its Origin
+		// checksum differs too, but not every leader checks that.
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
@@ -221,7 +235,7 @@ func (a *Agent) card() Card {
 
 func (a *Agent) leads() bool { return a.member != nil && a.member.Leader.ID == a.o.Self.ID }
 
-// Idle reports whether the member follows a leader. It then needs no seeds.
+// Idle reports whether the local member follows a known leader, and so need not contact the seeds to find its group.
 func (a *Agent) Idle() bool {
 	m := a.member
 	return m != nil && m.Leader.ID != "" && !a.leads() && a.listed(a.o.Self)
@@ -236,7 +250,8 @@ func (a *Agent) listed(p raft.Peer) bool {
 	return listed.Addr == p.Addr
 }
 
-// Begin begins a round, and returns the card and the addresses to send it to. The caller sets the card's To field.
+// Begin starts a discovery round. It returns the request to send, and the addresses to send it to. The caller must set
+// the request's To field to each recipient's address.
 func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.round++
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
@@ -250,9 +265,9 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	return c, slices.Compact(to)
 }
 
-// recipients returns the addresses to call in this round. A leader calls the seeds that it does not hear from as
-// members, because those seeds may be empty and about to bootstrap a group. A member without a leader may have been
-// removed, so it calls every address that it knows.
+// recipients returns the addresses to contact in this round. A leader contacts the seeds that are not responsive
+// members of its group, because they may have no data and be about to bootstrap a second group. A member without a
+// leader may have been removed, so it contacts every address that it knows.
 func (a *Agent) recipients() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.extraAddrs)
 	switch {
@@ -260,7 +275,8 @@ func (a *Agent) recipients() []string {
 	case a.Idle() && m.NeedsLeader:
 		return append(to, m.Leader.Addr)
 	case a.Idle() && a.leaving, a.Idle() && a.record.Joined < m.Configuration.Index:
-		return []string{m.Leader.Addr} // see removal.go
+		// Contact only the leader, to ask for removal or to exchange records after a membership change; see removal.go.
+		return []string{m.Leader.Addr}
 	case a.Idle() || a.leads() && a.round%announceEvery != 0:
 		return nil
 	case a.leads():
@@ -270,21 +286,23 @@ func (a *Agent) recipients() []string {
 			to = append(to, p.Addr)
 		}
 		if own, member := m.Configuration.Peer(a.o.Self.ID); member {
-			to = append(to, own.Addr) // see moves.go
+			// Also contact this member's own configured address. If another machine with the same ID replies there,
+			// this machine runs on a copy of its data directory; see moves.go.
+			to = append(to, own.Addr)
 		}
 	}
 	return to
 }
 
-// hears reports whether this leader hears a member at an address.
+// hears reports whether addr belongs to a member from which this leader has heard recently.
 func (a *Agent) hears(addr string) bool {
 	return slices.ContainsFunc(a.member.Configuration.Members(), func(p raft.Peer) bool {
 		return p.Addr == addr && !slices.Contains(a.member.Silent, p.ID)
 	})
 }
 
-// End ends a round with the replies, by the address that was called. It reports whether the next
-// round should begin without a pause.
+// End finishes a discovery round by processing its replies, which are keyed by the address that was dialed. It reports
+// whether the next round should begin immediately.
 func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 	// If replies come from several groups, this machine joins the group of the first reply. So sort the seeds' replies
 	// first, and among those the replies that name a leader.
@@ -330,16 +348,16 @@ func (a *Agent) callNextRound(addr string) {
 	}
 }
 
-// isSeedOf reports whether a caller has the same list of seeds as this machine, and has dialed one of those seeds. Even
-// such a caller is not trusted, and is only called back. It may belong to another deployment, in which the same host
-// names resolve differently.
+// isSeedOf reports whether the sender of c has the same seed list as this machine, and reached this machine through an
+// address on that list. That does not make the request trustworthy: it may come from another deployment that uses the
+// same host names. So the agent only reacts by sending a request of its own.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
 		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
 }
 
-// Answer returns the reply to the card of a machine that the application admits. applies is true if this member was the
-// leader when it admitted the machine. The machine then counts as an applicant for membership.
+// Answer returns the reply to the discovery request c, whose sender the application has authorized. The argument
+// applies is true if this member was the leader at that authorization. Only then may the sender be added to the group.
 func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
@@ -364,7 +382,8 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
-		_ = a.saveMembership(a.departuresOf(&c), 0) // reply even if the disk is full
+		// Ignore a failure to save, so that the sender gets a reply even if the disk is full.
+		_ = a.saveMembership(a.departuresOf(&c), 0)
 	}
 	reply := a.card()
 	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
@@ -376,9 +395,13 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	return reply, err
 }
 
-// shouldMeet reports whether the caller c should be told to call the machine other. There are two cases. If an operator
-// has ordered other to bootstrap, it chooses the initial voters among its callers, but it may not be a seed that c
-// would call. If both are members without a leader, they may know only each other's former addresses.
+// shouldMeet reports whether the reply to machine c should tell it to contact the second machine, other. That is needed
+// in two cases.
+//
+// An operator has asked the second machine to bootstrap. It chooses the initial voters among the machines that contact
+// it, but it may not be one of c's seeds.
+//
+// Both machines are members without a leader. They may have moved, and know only each other's old addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
 	if !a.record.settled() {
 		return other.Ordered && a.matches(c) && a.matches(other)
@@ -398,8 +421,8 @@ func (a *Agent) Applicants() (list []raft.Peer) {
 	return list
 }
 
-// Dismiss forgets applicants after a membership change. Call [Agent.Observe] first. An applicant that asks again goes
-// to the back of the queue.
+// Dismiss removes the given peers from the queue of machines that ask to join. Call it after a membership change, and
+// after passing the new status to [Agent.Observe]. A machine that asks again goes to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
 	for i := range a.callers {
 		if c := &a.callers[i]; slices.Contains(peers, c.Peer()) && a.listed(c.Peer()) {

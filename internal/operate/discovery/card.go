@@ -43,33 +43,42 @@ func (b Ballot) compare(c Ballot) int {
 	return cmp.Or(cmp.Compare(b.N, c.N), cmp.Compare(b.Dir, c.Dir))
 }
 
-// Record is what a machine keeps on disk.
+// Record is the discovery state that a machine stores on disk.
 type Record struct {
-	ID  raft.PeerID `json:"id"`
-	Dir uint64      `json:"dir"` // a random ID of the data directory, chosen with the first record
+	ID raft.PeerID `json:"id"`
+	// Dir is a random ID of the machine's data directory, chosen when the directory is first used.
+	Dir uint64 `json:"dir"`
 
-	Promised Ballot    `json:"promised,omitzero"`
-	Accepted Ballot    `json:"accepted,omitzero"`
-	Value    []Founder `json:"value,omitempty"` // the proposal of the ballot Accepted
+	Promised Ballot `json:"promised,omitzero"`
+	Accepted Ballot `json:"accepted,omitzero"`
+	// Value is the last Paxos proposal for the initial voters that this machine has accepted. The field Accepted holds
+	// its ballot.
+	Value []Founder `json:"value,omitempty"`
 
 	Chosen []Founder `json:"chosen,omitempty"` // the initial voters; cleared once Exists is set
 	Exists bool      `json:"exists,omitempty"` // the group has committed an entry
 
-	// Origin and Life distinguish the group from others of the same name. They are 0 if unknown. See
-	// [raft.Configuration].
+	// Origin is a checksum of the group's initial peers, or 0 if unknown. Together with Life, it distinguishes the
+	// group from others of the same name. See [raft.Configuration].
 	Origin uint32 `json:"origin,omitempty"`
-	Life   uint64 `json:"life,omitempty"` // set once the member knows that the life ID is committed
+	// Life is the random ID that the group's first leader chose. It is 0 until the member knows that the ID is
+	// committed.
+	Life uint64 `json:"life,omitempty"`
 
 	Copy bool `json:"copy,omitempty"` // this data directory is a copy of another member's; see moves.go
 
-	// Joined and Dead decide whether a removed machine may rejoin. See removal.go.
-	Joined raft.Index  `json:"joined,omitempty"` // the index of a committed configuration that lists this machine
-	Dead   []Departure `json:"dead,omitempty"`   // the newest first
+	// Joined shows that this machine was once a member, which lets a leader tell a removed machine from a new one. See
+	// removal.go.
+	Joined raft.Index `json:"joined,omitempty"` // the index of a committed configuration that lists this machine
+	// Dead lists the members that the autopilot has removed, newest first. Unlike members that an operator has removed,
+	// they may rejoin.
+	Dead []Departure `json:"dead,omitempty"`
 }
 
 func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
 
-// founds reports whether this very data directory belongs to one of the chosen initial voters.
+// founds reports whether this machine was chosen as an initial voter, and still has the data directory that it had
+// then.
 func (r *Record) founds() bool {
 	own := func(f Founder) bool { return f.ID == r.ID && f.Dir == r.Dir }
 	return slices.ContainsFunc(r.Chosen, own)
@@ -87,8 +96,8 @@ type Card struct {
 	Addr    string `json:"addr"`
 	Witness bool   `json:"witness,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
-	// Awaits is sent instead of Expect, with the same value, while a machine waits for an operator's request to
-	// bootstrap.
+	// Awaits is the expected number of initial voters while the machine waits for an operator's command to bootstrap.
+	// The field Expect, which normally carries that number, is 0 during the wait.
 	Awaits  int  `json:"awaits,omitempty"`
 	Ordered bool `json:"ordered,omitempty"`
 
@@ -103,13 +112,16 @@ type Card struct {
 
 	Call []string `json:"call,omitempty"` // in a reply, further addresses that the caller should call
 
-	// Lists and StaysOut are set in a leader's reply. Lists is the index of a committed configuration that contains the
-	// caller. StaysOut is true if the caller was removed, and won't be added again.
+	// Lists and StaysOut are a leader's reply about the membership of the requesting machine. Lists is the index of a
+	// committed configuration that contains the machine. StaysOut is true if the machine was removed, and won't be
+	// added again.
 	Lists    raft.Index `json:"lists,omitempty"`
 	StaysOut bool       `json:"stays_out,omitempty"`
 
-	Ballot   Ballot    `json:"ballot,omitzero"`    // requests a Paxos promise
-	Proposal []Founder `json:"proposal,omitempty"` // requests that these initial voters be accepted under Ballot
+	// Ballot, if set without Proposal, makes this message a Paxos prepare request for choosing the initial voters.
+	Ballot Ballot `json:"ballot,omitzero"`
+	// Proposal, if set, makes this message a Paxos accept request. It lists the proposed initial voters.
+	Proposal []Founder `json:"proposal,omitempty"`
 }
 
 // Peer returns the sender.
@@ -127,8 +139,9 @@ func (c Card) hasWitness() bool {
 
 const headBytes = 14
 
-// head returns the magic, version and checksum that precede body. Anything that names a witness gets version 2, which
-// earlier releases reject. Otherwise they would ignore the field, and add or propose the witness as a full member.
+// head returns the header for body: a magic string, a format version and a checksum. A body that mentions a witness
+// gets version 2, so that releases without witness support reject it. They would otherwise treat the witness as a full
+// member.
 func head(body []byte, hasWitness bool) []byte {
 	version := 1
 	if hasWitness {
@@ -137,8 +150,8 @@ func head(body []byte, hasWitness bool) []byte {
 	return fmt.Appendf(nil, "JRJ%d %08x ", version, raft.Checksum(body))
 }
 
-// KnowsNoWitness reports whether an error is an earlier release's answer to a card that names a
-// witness. Only its text crosses the network.
+// KnowsNoWitness reports whether err means that the peer rejected a request because its release does not support
+// witnesses. It matches the error's text, because only the text is sent over the network.
 func KnowsNoWitness(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "version 2, and this release reads 1")
 }
@@ -149,7 +162,7 @@ type encodable interface {
 	check() error
 }
 
-// Encode returns the encoding of a card or a record: a magic, a checksum, and JSON.
+// Encode serializes a [Card] or a [Record] as JSON, preceded by a magic string, a format version and a checksum.
 func Encode[T encodable](v T) []byte {
 	body, _ := json.Marshal(v) // never fails
 	return append(head(body, v.hasWitness()), body...)

@@ -6,17 +6,19 @@ import (
 	"slices"
 )
 
-// attempt is this machine's attempt to get the initial voters chosen by single-decree Paxos, with the seeds as
-// acceptors. A round without a ballot only finds out who is there. A round with a ballot is the prepare phase, and one
-// with a proposal is the accept phase.
+// attempt is the state of this machine as a proposer in single-decree Paxos, which chooses the initial voters. The
+// seeds are the acceptors. While ballot is zero, the machine only finds out which machines are running. Setting ballot
+// starts the prepare phase, and setting proposal starts the accept phase.
 type attempt struct {
-	wait     int // how many rounds with a quorum must pass before the next ballot
+	// wait is the number of discovery rounds left before the next Paxos ballot starts. Only rounds in which a quorum of
+	// seeds replies count.
+	wait     int
 	ballot   Ballot
 	proposal []Founder
 }
 
-// Order sets whether an operator wants the group bootstrapped now. The order is never stored, so it can't bootstrap a
-// second group later.
+// Order sets whether an operator is asking for the group to be bootstrapped. The request is kept only in memory, so
+// that it can't bootstrap a second group after a restart.
 func (a *Agent) Order(given bool) { a.ordered = given }
 
 // awaitsOrder reports whether this machine must wait for an operator's order before it proposes initial voters.
@@ -33,7 +35,8 @@ func (a *Agent) agrees(c *Card) bool {
 	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
 }
 
-// vote implements the Paxos acceptor. The reply card carries the result.
+// vote implements the Paxos acceptor. It saves its promise or acceptance in the agent's record, which is included in
+// the reply to c.
 func (a *Agent) vote(c *Card) error {
 	r := a.record
 	if r.settled() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
@@ -78,9 +81,13 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]
-		slices.SortFunc(t.proposal, byID) // the member derives the group's origin from the voters in this order
+		// Sort the initial voters, because the checksum that identifies the group (its origin) is computed over them in
+		// ID order.
+		slices.SortFunc(t.proposal, byID)
 		latest := slices.MaxFunc(votes, func(x, y Card) int { return x.Accepted.compare(y.Accepted) })
-		if len(latest.Value) > 0 { // an accepted value may have been chosen already
+		// As Paxos requires, propose the accepted value with the highest ballot, because it may already have been
+		// chosen.
+		if len(latest.Value) > 0 {
 			t.proposal = latest.Value
 		}
 		return true, nil
@@ -95,7 +102,8 @@ func (t *attempt) grantedBy(c *Card) bool {
 	return t.ballot.N == 0 || c.Promised == t.ballot
 }
 
-// prepare picks a new ballot once the wait is over. It saves the ballot first, so that no ballot is used twice.
+// prepare counts down the delay before a bootstrap, and then starts the Paxos prepare phase with a new ballot. It saves
+// the ballot first, so that no ballot is used twice.
 func (a *Agent) prepare(votes []Card) (bool, error) {
 	a.waiting = "enough machines have answered: they bootstrap the group unless they discover an existing one"
 	if a.attempt.wait--; a.attempt.wait >= 0 {
@@ -117,7 +125,8 @@ func (a *Agent) prepare(votes []Card) (bool, error) {
 // least two full members.
 func (a *Agent) founders() []Founder {
 	list := []Founder{new(a.card()).founder()}
-	for _, c := range slices.Backward(a.callers) { // if callers share an address, the newest wins
+	// Iterate backward, so that the newest machine is chosen if several have the same address.
+	for _, c := range slices.Backward(a.callers) {
 		clashes := func(f Founder) bool { return f.ID == c.ID || f.Addr == c.Addr }
 		if a.agrees(&c.Card) && !c.settled() && !slices.ContainsFunc(list, clashes) {
 			list = append(list, c.founder())

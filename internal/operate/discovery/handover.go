@@ -5,14 +5,16 @@ import (
 	"slices"
 )
 
-// Only a leader can add a machine, so a single broken link can keep the machine out forever. A machine that needs the
-// leader therefore tells the others which leader it can't reach, so that they can transfer leadership to another voter.
+// Only the leader can add a machine to the group, so a broken link between the two could keep the machine out forever.
+// A machine that can't reach the leader therefore reports that to the other members, so that they can transfer
+// leadership to another voter.
 
 // missedRounds is how long a leader must be unreachable before a machine reports that.
 const missedRounds = RoundsPerTimeout
 
-// noteMissed updates missedLeader, the leader that this machine can't reach, from the replies of a round. A leader that
-// replies also counts as unreachable if it has added the member, but the member still knows no leader.
+// noteMissed sets a.missedLeader if the replies of a round name a leader that this machine can't reach. Either that
+// leader has not replied itself, or its Raft messages don't arrive: it has added the local member, which still knows no
+// leader.
 func (a *Agent) noteMissed(replies map[string]Card) {
 	var leader string
 	if m := a.member; m != nil && m.NeedsLeader && !a.leads() && !a.keptOut {

@@ -2,15 +2,15 @@ package discovery
 
 import "github.com/jraft-go/jraft/raft"
 
-// A member may have moved if it calls from an address that differs from its address in the configuration. The agent
-// only passes the new address on. The core tries the address while the member is unreachable, and the leader stores the
-// address once the member has answered there.
+// This file handles members whose address has changed. If a member's discovery request carries an address other than
+// its configured one, the agent passes the new address to the Raft core as a hint. The core tries the hint while the
+// member is unreachable. Once the member answers there, the leader stores the address.
 //
-// The caller may instead run on a copy of the member's data directory. In a partition, the copy and the original could
-// then each complete a majority. So a machine at a new address also calls its own configured address. If a machine with
-// the same ID replies, the caller is a copy, and stops offering its address.
+// The sender may instead be a second machine that runs on a copy of the member's data directory. In a partition, the
+// copy and the original could then vote in two different majorities. So a machine at a new address also contacts its
+// old address. If a machine with the same ID replies, the new machine is a copy, and stops advertising its address.
 
-// Hints returns the members that say they are at other addresses than the configuration has.
+// Hints returns the members that advertise an address other than their configured one, each with its new address.
 func (a *Agent) Hints() (list []raft.Peer) {
 	if a.member == nil {
 		return nil
@@ -30,8 +30,9 @@ func (a *Agent) Hints() (list []raft.Peer) {
 	return list
 }
 
-// noteOriginal marks this data directory as a copy if another machine with the same ID replies from the member's listed
-// address. If the reply carries this machine's own address, the machine has merely reached itself under the alias addr.
+// noteOriginal detects that this machine runs on a copy of another machine's data directory, and saves that fact. The
+// evidence is a reply c from this member's configured address, sent by another machine with the same ID. A reply that
+// advertises this machine's own address does not count, because the machine has then reached itself through an alias.
 func (a *Agent) noteOriginal(addr string, c *Card) error {
 	r := a.record
 	twin := c.ID == r.ID && c.Addr != a.o.Self.Addr

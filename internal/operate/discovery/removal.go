@@ -9,13 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A removed member is not added again, unless the autopilot removed it as dead. A removal by an operator is therefore
-// permanent without any record that could be lost. Before the autopilot removes a member, the leader saves a
-// [Departure]. Each follower exchanges cards with the leader once per configuration, and both merge their departures.
-// If the departures are lost anyway, a machine that could have returned stays out.
+// A removed member may rejoin only if there is a [Departure] record for it. The leader saves that record before the
+// autopilot removes a dead member. A removal by an operator leaves no record, so it is permanent.
+//
+// After each membership change, every follower merges its departure records with the leader's. Losing the records is
+// safe: at worst, a machine that could have rejoined stays out.
 
-// A member may also ask to be removed, in the card that it sends to the leader in each round. That is recorded as a
-// Departure too, so the machine may return when it runs again.
+// A member can request its own removal, in its discovery requests to the leader. The leader then saves a [Departure]
+// record, which lets the machine rejoin when it is started again.
 
 // Leave makes the member request its removal from now on. It stops applying for membership.
 func (a *Agent) Leave() { a.leaving = true }
@@ -26,8 +27,8 @@ func (a *Agent) Leaves(id raft.PeerID) bool {
 	return asked || id == a.o.Self.ID && a.leaving
 }
 
-// noteLeaving records a request for removal. It accepts one only from the member's listed address, not from a copy
-// elsewhere.
+// noteLeaving records whether the sender of c asks to be removed. It ignores a sender that is not at the member's
+// configured address, which might be running on a copy of the member's data directory.
 func (a *Agent) noteLeaving(c *Card) {
 	switch {
 	case !a.listed(c.Peer()):
@@ -46,10 +47,11 @@ type Departure struct {
 	Index raft.Index  `json:"index"`
 }
 
-// maxDepartures limits the departures in a record. The oldest are dropped.
+// maxDepartures limits how many removed members a machine remembers in Record.Dead. The oldest are dropped.
 const maxDepartures = 128
 
-// NoteDead saves departures for members of the configuration at index. It must succeed before the leader removes them.
+// NoteDead durably records that the autopilot is about to remove these members from the configuration at index. The
+// record lets them rejoin later, so NoteDead must succeed before the leader removes them.
 func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	var list []Departure
 	for _, p := range dead {
@@ -58,7 +60,8 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	return a.saveMembership(list, 0)
 }
 
-// saveMembership merges departures into the record, raises its Joined index to joined, and saves it if it has changed.
+// saveMembership merges the removed members in dead into Record.Dead, and raises Record.Joined to at least joined. It
+// writes the record to disk if it has changed.
 func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	r := a.record
 	r.Joined, r.Dead = max(r.Joined, joined), nil
@@ -78,7 +81,8 @@ func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	return a.save(r)
 }
 
-// departuresOf returns the departures in c, or nil if c has another life ID, so that its indexes refer to another log.
+// departuresOf returns the member removals that the sender of c has recorded. It returns nil if the sender may belong
+// to a different group of the same name, whose log indexes mean nothing here.
 func (a *Agent) departuresOf(c *Card) []Departure {
 	if c.Life != a.record.Life {
 		return nil
@@ -86,8 +90,8 @@ func (a *Agent) departuresOf(c *Card) []Departure {
 	return c.Dead
 }
 
-// listing returns the index of the configuration if this member leads, and the configuration is committed, is not
-// joint, and contains id. Otherwise it returns 0.
+// listing returns the index of the current configuration, as proof that id is a member. It returns 0 unless the local
+// member is the leader, and its configuration contains id, is committed, and is not joint.
 func (a *Agent) listing(id raft.PeerID) raft.Index {
 	if !a.leads() {
 		return 0
@@ -99,8 +103,9 @@ func (a *Agent) listing(id raft.PeerID) raft.Index {
 	return conf.Index
 }
 
-// ownListing returns the value for Record.Joined that the member can derive without a leader's reply, or 0. It returns
-// 1 if the member's log contains its own removal, which proves that it was once a member.
+// ownListing returns the index of a committed configuration that contains this member, or 0 if it can't tell without
+// asking a leader. A member whose log contains its own removal must have been a member at some point, so it gets the
+// lowest index, 1.
 func (a *Agent) ownListing() raft.Index {
 	if _, member := a.member.Configuration.Peer(a.o.Self.ID); !member && a.member.Removed {
 		return 1
@@ -108,7 +113,8 @@ func (a *Agent) ownListing() raft.Index {
 	return a.listing(a.o.Self.ID)
 }
 
-// staysOut reports whether this member leads, and will not add a caller again.
+// staysOut reports whether the sender of c is a removed member that may not rejoin. Only the leader decides that, so it
+// returns false on other members.
 func (a *Agent) staysOut(c *Card) bool {
 	if !a.leads() || c.Joined == 0 {
 		return false
