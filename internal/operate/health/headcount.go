@@ -4,9 +4,10 @@ import "github.com/jraft-go/jraft/raft"
 
 // Headcount counts the voters of one configuration, and those of them that are up.
 type Headcount struct {
-	Voters  int
-	Up      int
-	MayLead int // the voters that are up, and whose priority lets them lead
+	Voters int
+	Up     int
+	// MayLead is the number of voters that are up, and whose priority allows them to become leader.
+	MayLead int
 }
 
 // Add counts a voter.

@@ -16,8 +16,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Patience is for how many election timeouts something may lag or stand still before it is a
-// problem.
+// Patience is how long, in election timeouts, a member may lag or stall before that is reported as a problem.
 const Patience = 5
 
 // Facts is the input for a health verdict.
@@ -27,17 +26,19 @@ type Facts struct {
 	Status          *core.Status
 	Seen            *core.Observations
 
-	// The remaining fields come from outside the core. Each may be zero.
-	Age                time.Duration // how old Status and Seen are
-	HostStalled        time.Duration // how long the Host's shards or disk have been stalled
-	Stopped            bool
-	Fault              error
-	WhyNoLeader        string
-	Unreachable        map[raft.PeerID]error
-	ListenerError      error
-	SaveError          error         // the error of the last attempt to take a snapshot
-	UnsavedFor         time.Duration // how long snapshots had been failing at that attempt
-	CertificateExpires time.Time     // zero unless the certificate expires soon
+	// The remaining fields are supplied by the code that runs the member, not by the Raft core. All are optional.
+	Age time.Duration // how old Status and Seen are
+	// HostStalled is how long the event loops or the disk of the member's process have made no progress.
+	HostStalled   time.Duration
+	Stopped       bool
+	Fault         error
+	WhyNoLeader   string
+	Unreachable   map[raft.PeerID]error
+	ListenerError error
+	SaveError     error // the error of the last attempt to take a snapshot
+	// UnsavedFor is how long snapshots had been failing when the latest attempt failed.
+	UnsavedFor         time.Duration
+	CertificateExpires time.Time // zero unless the certificate expires soon
 	Now                time.Time
 }
 
@@ -90,16 +91,18 @@ type judge struct {
 	*Facts
 	Verdict
 	patience time.Duration
-	// One of overdue and slept is set to Facts.Age. It is slept if the member is quiescent or relies on Host
-	// heartbeats, because the member's facts then stay valid until its next turn. Otherwise it is overdue.
+	// overdue and slept hold the time since the member last updated its status, and only one of them is set. slept is
+	// used if no update is expected, because the group is quiescent or relies on heartbeats between Hosts. Otherwise
+	// overdue is used, and a large value means that the member is stalled.
 	overdue, slept time.Duration
-	// notStoring are the members whose logs don't help to commit a command.
+	// notStoring lists the followers that can't store new entries now, or otherwise don't count toward a commit quorum.
 	notStoring []raft.PeerID
 	// witnessFull is true if the leader rejects commands because the witness has reached its log limit.
 	witnessFull bool
 }
 
-// Judge returns the verdict: of a leader on its whole group, of any other member on itself.
+// Judge evaluates a member's health. On a leader, the result covers the whole group. On any other member, it covers
+// only that member.
 func Judge(f *Facts) Verdict {
 	j := judge{Facts: f, patience: Patience * f.ElectionTimeout}
 	if f.Status != nil && (f.Status.Asleep || f.Status.LeaderLive) {
@@ -134,7 +137,7 @@ func (j *judge) warn(id raft.PeerID, kind, format string, args ...any) {
 	j.Warnings = append(j.Warnings, Finding{id, kind, fmt.Sprintf(format, args...)})
 }
 
-// judgeStates reports what the last comparison of the states has found.
+// judgeStates reports a problem if the last comparison of the members' state machines found that they differ.
 func (j *judge) judgeStates() {
 	v := &j.Status.Configuration.Verification
 	for _, id := range v.Diverged {
@@ -209,7 +212,7 @@ func (j *judge) whyNoCommit() string {
 	return ""
 }
 
-// spare returns how many of the healthy voters may fail.
+// spare returns how many more of these voters can fail before the group becomes unavailable.
 func (j *judge) spare(voters []raft.Peer) int {
 	var h Headcount
 	for _, p := range voters {
@@ -223,15 +226,17 @@ func (v *Verdict) Healthy(id raft.PeerID) bool {
 	return !v.impaired(id) && !slices.Contains(v.Unconfirmed, id)
 }
 
-// impaired reports whether a problem keeps a member from working now. It ignores the kinds Certificate and Mismatched:
-// if they stop the member, another problem is reported too. It also ignores WitnessFull, which another member causes.
+// impaired reports whether the member has a problem that keeps it from working now. An expiring certificate or a peer
+// from a different group does not count: if either stops the member, a second problem is reported. A full witness log
+// does not count either, because another member is the cause.
 func (v *Verdict) impaired(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
 		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched && f.Kind != WitnessFull
 	})
 }
 
-// confirm lists a member as unconfirmed, unless it was seen to work or is known to be impaired.
+// confirm adds the member to j.Unconfirmed if its health is unknown: it has not been seen to make progress, but has no
+// disabling problem either.
 func (j *judge) confirm(id raft.PeerID, seen bool) {
 	if !seen && !j.impaired(id) {
 		j.Unconfirmed = append(j.Unconfirmed, id)

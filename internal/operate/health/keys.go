@@ -11,8 +11,8 @@ const (
 	KeysFull = "keys-full"
 )
 
-// OfKeys returns the warning about a table of idempotency keys, if any. The arguments high and full are the times until
-// which the table is nearly full and full, respectively.
+// OfKeys returns a warning if a table of idempotency keys is full or nearly full. Keys expire over time, so the table
+// counts as full while now is before full, and as nearly full while now is before high.
 func OfKeys(limit uint64, high, full, now time.Time) []Finding {
 	const advice = "raise the number in typed.KeyLimits, or shorten the time"
 	switch {

@@ -2,7 +2,7 @@ package health
 
 import "github.com/jraft-go/jraft/raft"
 
-// LossyState is the kind of warning about a part of a state that its snapshots don't hold.
+// LossyState is the kind of the warning that a state machine has data which its snapshots omit.
 const LossyState = "lossy-state"
 
 // OfLosses returns a LossyState warning for each part of a member's state that its snapshots omit.

@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WhyBacklogged explains [core.Status].Backlogged.
+// WhyBacklogged is the message for operators when a member rejects commands because too much of its log can't be
+// compacted yet; see [core.Status].Backlogged.
 const WhyBacklogged = "this member takes no commands, because its part of the Host's log has " +
 	"reached its bound, Options.Snapshot.CatchUpBytes: its state machine does not apply the " +
 	"entries, or does not save a snapshot. Check the state machine, or move this replica"
@@ -23,8 +24,8 @@ func (j *judge) judgeSelf() {
 			j.problem(j.ID, kind, format, args...)
 		}
 	}
-	// A member without a configuration is new, unless it lacks state. Then it may have lost the configuration with its
-	// snapshot.
+	// A member without a configuration is normally new, and waits to be added. But if LacksState is set, it may be an
+	// old member that has lost its configuration along with its snapshot.
 	waits := len(s.Configuration.Voters) == 0 && !s.LacksState
 	if why := WhyGivenUp(s); why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
@@ -46,7 +47,8 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
-	// Report other voters without a vote only while there is no leader. Otherwise the leader reports them.
+	// s.NoVote lists the members that may not vote because they have lost their log. Report them if this member is
+	// among them, or if there is no leader to report them.
 	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)

@@ -32,8 +32,9 @@ func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessL
 	return "", message.WitnessLog{}
 }
 
-// judgeWitness warns once the witness's log has reached a quarter of its limit. At a steady write rate, an operator
-// then has three times as long as the outage has lasted so far, before the group refuses commands.
+// judgeWitness checks the size of the witness's log, which grows while another voter is down. At the size limit the
+// group rejects commands. The warning starts at a quarter of the limit, so that an operator has most of the time left
+// to react.
 func (j *judge) judgeWitness() {
 	id, log := WitnessLog(j.ID, j.Status)
 	if id == "" || log.Bytes < log.Limit/4 || !j.hears(id) {
@@ -57,7 +58,8 @@ func (j *judge) hears(id raft.PeerID) bool {
 			return p.LastHeard < j.ElectionTimeout
 		}
 	}
-	return true // id is this member
+	// id is not among the peers, so it is the local member.
+	return true
 }
 
 // awaitedVoters names the full voters that lack committed entries. Only a leader knows them.
@@ -73,7 +75,9 @@ func (j *judge) awaitedVoters() string {
 			trailing = append(trailing, string(p.ID))
 		}
 	}
-	if len(failing) == 0 { // under load any follower may trail a little
+	// Name the voters that merely lag only if no voter has a real problem, because any follower may lag a little under
+	// load.
+	if len(failing) == 0 {
 		failing = trailing
 	}
 	if len(failing) == 0 {
