@@ -18,31 +18,35 @@ import (
 // State says whether a process takes replicas.
 type State string
 
-// The states of a process. They are stored.
+// These are the states of a process. The strings are stored on disk, so they must not change.
 const (
-	Active  State = "active"
-	Drained State = "drained" // takes no replicas until it is made active again
+	Active State = "active"
+	// Drained means that the process accepts no replicas until an operator makes it active again.
+	Drained State = "drained"
 	Retired State = "retired" // never takes replicas again
 )
 
 // states lists the states by rising precedence, which decides between two records with the same Seq.
 var states = []State{Active, Drained, Retired}
 
-// Process is the drain record of a process.
+// Process records whether a process is active, drained or retired.
 type Process struct {
 	ID    raft.PeerID `json:"id"`
 	State State       `json:"state"`
-	Seq   uint64      `json:"seq"` // see [Board.Next]
+	// Seq orders the records: a higher value is newer. See [Board.Next].
+	Seq uint64 `json:"seq"`
 }
 
-// Deletion records that the group with this name and life ID was deleted. A new group of that name has another life ID.
+// Deletion records that a group was deleted. Life is the random ID that the group got at its bootstrap, so the record
+// does not affect a later group of the same name.
 type Deletion struct {
 	Group raft.GroupID `json:"group"`
 	Life  uint64       `json:"life,string"`
 	Seq   uint64       `json:"seq"`
 }
 
-// NoLife is the placeholder for a life ID that is missing or no longer known. No group is ever assigned this value.
+// NoLife stands in for a missing or unknown life ID, the random ID that distinguishes groups of the same name. No group
+// is ever assigned this value.
 const NoLife = 1
 
 // Board is a set of drain and deletion records. Its lookup methods need a sorted board, as [Board.Merge] returns. No
@@ -52,8 +56,8 @@ type Board struct {
 	Deletions []Deletion `json:"deletions,omitempty"`
 }
 
-// A board keeps only the newest records of each kind. The limits are part of the format, because Hosts with different
-// limits would never converge.
+// These constants limit the records in a [Board], which keeps the newest of each kind. They are part of the format,
+// because Hosts with different limits would never agree on the merged records.
 const (
 	MaxProcesses = 4096
 	MaxDeletions = 10_000
@@ -61,10 +65,10 @@ const (
 	maxSeq = 1 << 53 // larger integers lose precision in some JSON readers
 )
 
-// Empty reports whether there is no notice.
+// Empty reports whether b contains no records.
 func (b Board) Empty() bool { return len(b.Processes)+len(b.Deletions) == 0 }
 
-// Next returns the Seq for a notice that is newer than all on the board.
+// Next returns the sequence number for a new record, which makes it newer than all records in b.
 func (b Board) Next() (seq uint64) {
 	for _, p := range b.Processes {
 		seq = max(seq, p.Seq)
@@ -83,7 +87,8 @@ func (b Board) State(id raft.PeerID) State {
 	return Active
 }
 
-// Deletion returns the deletion record for a group and life ID.
+// Deletion returns the deletion record of group g, if there is one. The life argument selects among groups that have
+// had the same name.
 func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	at, found := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g, Life: life}, byLife)
 	if !found {
@@ -92,19 +97,21 @@ func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	return b.Deletions[at], true
 }
 
-// Deleted reports whether the group with this life ID was deleted.
+// Deleted reports whether b records the deletion of group g. The life argument selects among groups that have had the
+// same name.
 func (b Board) Deleted(g raft.GroupID, life uint64) bool {
 	_, found := b.Deletion(g, life)
 	return found
 }
 
-// Names reports whether any group of that name was deleted.
+// Names reports whether b records the deletion of any group named g.
 func (b Board) Names(g raft.GroupID) bool {
 	at, _ := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g}, byLife)
 	return at < len(b.Deletions) && b.Deletions[at].Group == g
 }
 
-// Lives returns the life IDs of the deleted groups with this name.
+// Lives returns the life ID of each deleted group named g. A life ID is the random ID that distinguishes groups of the
+// same name.
 func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 	at, _ := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g}, byLife)
 	for ; at < len(b.Deletions) && b.Deletions[at].Group == g; at++ {
@@ -113,8 +120,8 @@ func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 	return lives
 }
 
-// Merge returns the union of both boards. Of two records about the same process or life ID, the newer wins, except that
-// a retirement is permanent.
+// Merge returns the union of the records in b and other. If both have a record for the same process or group, the newer
+// record wins. The exception is that a retired process always stays retired.
 func (b Board) Merge(other Board) Board {
 	return Board{
 		Processes: merge(b.Processes, other.Processes, byID, byPrecedence, MaxProcesses),
@@ -122,7 +129,7 @@ func (b Board) Merge(other Board) Board {
 	}
 }
 
-// Without returns the notices that the other board lacks.
+// Without returns the records of b that are not in other.
 func (b Board) Without(other Board) Board {
 	return Board{
 		Processes: without(b.Processes, other.Processes, byID),
