@@ -20,18 +20,21 @@ type Policy struct {
 	DeadAfter   time.Duration // if 0, no member is ever considered dead
 }
 
-// Group is what a leader knows while it can commit, and no change is in progress.
+// Group is the leader's view of its group, from which the next membership change is planned. It is valid only while the
+// leader can commit, and no change is in progress.
 type Group struct {
 	Leader  raft.PeerID
 	Members []Member
-	// Applicants are the admitted machines that the group does not list at their address, oldest first.
+	// Applicants lists the authorized machines that ask to join, oldest first. None of them is in the configuration
+	// with its current address.
 	Applicants []raft.Peer
 }
 
 // Member is one member of a [Group].
 type Member struct {
 	raft.Peer
-	FoundAt    string // the address at which the member answers, if it differs from Addr
+	// FoundAt is the member's new address, if it answers at an address other than its configured one.
+	FoundAt    string
 	Voter      bool
 	Zone       string
 	Rank       int
@@ -45,8 +48,10 @@ type Member struct {
 // Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
 type Step struct {
 	Add, Move, Promote, Demote, Remove []raft.Peer
-	AddVoter                           []raft.Peer // these peers catch up first, which may take long
-	Why                                string
+	// AddVoter lists new peers to add directly as voters. The change waits until they have caught up, which may take a
+	// long time.
+	AddVoter []raft.Peer
+	Why      string
 }
 
 // Peers returns the peers that the step affects.
@@ -111,7 +116,8 @@ func (p *planner) unfit(m Member) bool {
 	return m.AilingFor > 0 && m.AilingFor >= p.UnfitAfter && m.ID != p.Leader
 }
 
-// allVotersStable reports whether all voters are stable, which changes that are not urgent require.
+// allVotersStable reports whether every voter has been healthy for at least StableAfter. Changes that are not urgent
+// wait for this.
 func (p *planner) allVotersStable() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
 
 // replace gives the vote of a dead or leaving member to a learner, in one change.
@@ -135,7 +141,8 @@ func (p *planner) replaceUnfit() (steps []Step) {
 	return steps
 }
 
-// demoteUnfit demotes unfit voters that no learner can replace, if that makes the quorum smaller.
+// demoteUnfit demotes voters that have been unhealthy for UnfitAfter, if that makes the quorum smaller. It is the
+// fallback when no learner can replace them.
 func (p *planner) demoteUnfit() []Step {
 	unfit, need := filter(p.voters, p.unfit), 1+len(p.voters)%2
 	if len(unfit) < need || len(p.voters)-need < fewestVoters {
@@ -201,7 +208,8 @@ func (p *planner) updateAddresses() []Step {
 	return []Step{s}
 }
 
-// admit adds applicants. An applicant can't take the ID of a member, or the address of a member that is not dead.
+// admit plans to add the machines that ask to join. It skips a machine that has the ID of an existing member, or the
+// address of a member that is not dead.
 func (p *planner) admit() (steps []Step) {
 	for _, a := range p.Applicants {
 		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
@@ -245,8 +253,8 @@ func (p *planner) shrink() (steps []Step) {
 	return steps
 }
 
-// swap exchanges a voter for a learner with a better zone, priority or rank. Each swap lowers the cost, so swapping
-// terminates.
+// swap plans to exchange a voter for a learner, if that spreads the voters over the zones better, or improves their
+// priority or rank. Each swap must be a strict improvement, so swaps can't go on forever.
 func (p *planner) swap() (steps []Step) {
 	if !p.allVotersStable() {
 		return nil
@@ -355,21 +363,24 @@ func (p *planner) after(s Step) []Member {
 	next := filter(p.voters, func(m Member) bool {
 		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
 	})
-	for _, a := range s.AddVoter { // count a new voter as healthy, because it votes only once it has caught up
+	// Count each added voter as healthy, because the change makes it a voter only after it has caught up.
+	for _, a := range s.AddVoter {
 		next = append(next, Member{Peer: a, HealthyFor: p.StableAfter + 1})
 	}
 	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }
 	return append(next, filter(p.candidates, promoted)...)
 }
 
-// compare puts the step with the better voters first, and then one that keeps the leader.
+// compare orders two steps, best first, by the zone spread, priority and rank of the resulting voters. On a tie, it
+// prefers the step that does not demote the leader.
 func (p *planner) compare(a, b Step) int {
 	leads := func(m raft.Peer) bool { return m.ID == p.Leader }
 	return cmp.Or(costOf(p.after(a)).compare(costOf(p.after(b))),
 		len(filter(a.Demote, leads))-len(filter(b.Demote, leads)))
 }
 
-// spare is node.Health.Spare for these voters, but negative if too few are healthy.
+// spare returns how many more of these voters can fail before the group becomes unavailable. It is negative if too few
+// are healthy already.
 func spare(voters []Member) int {
 	var h health.Headcount
 	for _, m := range voters {
@@ -380,8 +391,9 @@ func spare(voters []Member) int {
 
 // cost rates a set of voters.
 type cost struct {
-	crowding       int   // pairs of voters that share a zone
-	priority, rank int64 // sums
+	crowding int // pairs of voters that share a zone
+	// priority and rank are summed over the voters. A higher priority and a lower rank are better.
+	priority, rank int64
 }
 
 func costOf(voters []Member) (c cost) {

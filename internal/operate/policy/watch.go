@@ -25,8 +25,9 @@ type Look struct {
 	Moved         []raft.Peer // the members that answer at new addresses, with those addresses
 }
 
-// commitsChanges reports whether the member leads, and can commit a membership change. That includes a leader whose
-// witness is full: it rejects only commands, and must be able to replace the missing voter.
+// commitsChanges reports whether the member is a leader that can commit a membership change. That is true even if the
+// witness's log has filled up while a voter is down. The leader then rejects only application commands, and must still
+// be able to replace that voter.
 func (l *Look) commitsChanges() bool {
 	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
 	v := &l.Verdict
@@ -34,8 +35,8 @@ func (l *Look) commitsChanges() bool {
 		v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full)
 }
 
-// Hindrance returns why a leader makes no change when [Watch.See] allows none. It returns "" if the member does not
-// lead.
+// Hindrance explains to an operator why the leader can't change the membership now. Call it after [Watch.See] has
+// returned false. It returns "" if the member is not the leader.
 func (l *Look) Hindrance() string {
 	switch {
 	case !l.Verdict.Leads:
@@ -56,7 +57,8 @@ type Watch struct {
 	members map[raft.PeerID]Member
 }
 
-// See records an observation, and returns the group. ok is true if this member may change the group now.
+// See updates how long each member has been healthy, unhealthy or silent, and returns the input for [Policy.Plan]. ok
+// is true if this member is the leader, and may change the membership now.
 func (w *Watch) See(l *Look) (g Group, ok bool) {
 	before, v := w.members, &l.Verdict
 	if w.members = nil; !l.commitsChanges() {
@@ -89,8 +91,8 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 	return g, !l.Configuration.Joint() && !has(v, "", health.Changing)
 }
 
-// Tried must be called for each attempted step. A learner whose promotion has failed must become stable again, so that
-// other learners get their turn.
+// Tried must be called for each attempted step. It resets the healthy time of the learners that the step promotes, so
+// that other learners are tried first if the promotion has failed.
 func (w *Watch) Tried(s Step) {
 	for _, p := range s.Promote {
 		delete(w.members, p.ID)

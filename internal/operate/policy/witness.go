@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness has a vote but no state, so it never replaces a full member as a voter. Nor does a full member replace a
-// witness that may return. No rule would give the vote back to the witness, so a mere restart would cost the group its
-// voter at the third site.
+// A witness votes but has no state machine, so it never replaces a full member as a voter. Nor does a full member
+// replace a witness that is only temporarily down, because the autopilot would never swap them back. A mere restart of
+// the witness would then cost the group its tie-breaking vote at a separate site.
 
 func isWitness(m Member) bool { return m.Priority == raft.Witness }
 
-// replacementsFor returns the learners that may take over the vote of out.
+// replacementsFor returns the learners that may be promoted to replace the given voter.
 func (p *planner) replacementsFor(out Member) []Member {
 	follows := func(m Member) bool {
 		return isWitness(m) && !m.Voter && !m.Ineligible && !m.Leaving && m.SilentFor == 0
@@ -22,8 +22,9 @@ func (p *planner) replacementsFor(out Member) []Member {
 	return filter(p.candidates, func(in Member) bool { return isWitness(in) == witness })
 }
 
-// possible reports whether the core would accept the step. With a witness, the core requires two healthy full voters.
-// Every majority must also include a voter with the whole log.
+// possible reports whether the Raft core would accept the step. If the new voters include a witness, at least two of
+// them must be healthy and not witnesses. Every majority must also contain one such voter, so that it has the whole
+// log.
 func (p *planner) possible(s Step) bool {
 	next := p.after(s)
 	same := len(next) == len(p.voters) && len(s.Promote)+len(s.AddVoter) == 0
@@ -34,8 +35,8 @@ func (p *planner) possible(s Step) bool {
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
 
-// evict removes a dead member whose address now belongs to the applicant. If a group with a witness would have too few
-// full voters without that member, the same change adds the applicant as a voter.
+// evict plans to remove a dead member whose address is now used by a, a machine that asks to join. If that would leave
+// a group with a witness too few other voters, the same change adds the new machine as a voter.
 func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	s := Step{
 		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", describeSilence(dead), a.ID),
@@ -49,8 +50,8 @@ func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	return []Step{s}
 }
 
-// delaysWitness reports whether the applicant must wait because it would be the first witness, and a member is silent.
-// The leader must first know that no member runs a release without witnesses.
+// delaysWitness reports whether a joining machine must wait because it would be the group's first witness, and some
+// member is not responding. The leader must first hear from every member that its release supports witnesses.
 func (p *planner) delaysWitness(a raft.Peer) bool {
 	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })
