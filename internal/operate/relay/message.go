@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// version is the first byte of each call and response. It is followed by a head in one line of JSON, and a piece of a
-// body. Readers ignore unknown fields of a head.
+// version is the first byte of each relay message. It is followed by a header in one line of JSON, and then a chunk of
+// the HTTP body. Readers ignore unknown header fields.
 const version = 1
 
 type head struct {
@@ -22,10 +22,14 @@ type head struct {
 	Type   string `json:"type,omitempty"`
 	Length int64  `json:"length,omitempty"`
 
-	Sends bool `json:"sends,omitempty"` // the call has a piece of the request's body
-	Taken bool `json:"taken,omitempty"` // the handler has received the piece; otherwise it must be resent
-	Keep  bool `json:"keep,omitempty"`  // the call is only a keepalive
-	Last  bool `json:"last,omitempty"`  // the piece is the last of its body
+	// Sends is true if the message carries a chunk of the HTTP request's body.
+	Sends bool `json:"sends,omitempty"`
+	// Taken is true in a reply if the HTTP handler has accepted the body chunk that was sent. Otherwise the client must
+	// resend the chunk.
+	Taken bool `json:"taken,omitempty"`
+	Keep  bool `json:"keep,omitempty"` // the call is only a keepalive
+	// Last is true if the message carries the final chunk of the request or response body.
+	Last  bool `json:"last,omitempty"`
 	Abort bool `json:"abort,omitempty"` // the request is canceled, or the response is incomplete
 
 	// Status and Header are set with the first piece of the response.

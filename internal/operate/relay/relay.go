@@ -19,21 +19,24 @@ import (
 )
 
 const (
-	pieceBytes = 128 << 10        // the maximum size of the body piece in one call
-	holdTime   = time.Second      // how long a call waits for the handler before it returns empty
-	callTime   = 15 * time.Second // the timeout of one call, long enough for a slow link
-	idleTime   = 30 * time.Second // a request without calls for this long is canceled
+	pieceBytes = 128 << 10 // the maximum size of the body piece in one call
+	// holdTime is how long the server waits for the HTTP handler before it answers a relay call without data. The
+	// client then polls again.
+	holdTime = time.Second
+	callTime = 15 * time.Second // the timeout of one call, long enough for a slow link
+	idleTime = 30 * time.Second // a request without calls for this long is canceled
 )
 
 // Call sends a message to the [Server] of a process, and returns the answer.
 type Call func(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error)
 
-// Request is what is relayed of an HTTP request. It has no credentials.
+// Request holds the parts of an HTTP request that are relayed. Credentials are not among them.
 type Request struct {
-	Method, URL string    // the URL is a path and a query
-	Type        string    // the Content-Type of the body
-	Length      int64     // the length of the body, or -1 if unknown
-	Body        io.Reader // may be nil
+	Method, URL string // the URL is a path and a query
+	Type        string // the Content-Type of the body
+	Length      int64  // the length of the body, or -1 if unknown
+	// Body is nil if the request has no body.
+	Body io.Reader
 }
 
 // ErrNotSent means that a [Call], or a whole request, has surely not reached its process.
@@ -41,13 +44,15 @@ var ErrNotSent = errors.New("the request was not delivered")
 
 var errAborted = errors.New("the process has aborted its response")
 
-// Do has a process serve a request, and writes the response to w. After an error w may have a part
-// of the response, and the request may have been carried out.
+// Do relays r to the given process, and writes the response to w. After an error, w may contain a partial response, and
+// the request may have taken effect.
 func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.ResponseWriter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	id := rand.Uint64()
-	ended := make(chan struct{}) // closed after the last piece of the response, when no abort is needed
+	// ended is closed once the whole response has arrived. If Do returns earlier, keepAlive tells the server to abort
+	// the request.
+	ended := make(chan struct{})
 	go call.keepAlive(ctx, to, id, ended)
 
 	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length}
