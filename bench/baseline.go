@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// The script build-baseline compiles this program against an older library. This file stands in
-// for the parts that a library without Hosts lacks.
+// The build-baseline script compiles this benchmark against an older version of the library. This file has stubs for
+// the features that such a version may lack: the TCP transport and node.Host.
 
 var errBaseline = errors.New("this baseline runs one group over gRPC")
 

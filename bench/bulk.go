@@ -18,8 +18,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bulk is a state machine with a large state on disk: the number of commands, and a file of random
-// bytes. The command grow creates the file, with the same bytes on all members.
+// bulk is a state machine with a large state on disk. The state is a count of applied commands and a file of
+// pseudo-random bytes. The "grow" command creates that file, with the same contents on all members.
 type bulk struct {
 	dir      string
 	commands atomic.Uint64
@@ -35,7 +35,7 @@ func growBy(size int64) []byte {
 
 func (b *bulk) path() string { return filepath.Join(b.dir, "state") }
 
-// Apply counts the command, or creates the file. It returns an error or nil.
+// Apply counts the command. For a "grow" command it also writes the large state file. It returns an error or nil.
 func (b *bulk) Apply(e raft.Entry) any {
 	b.commands.Add(1)
 	if len(e.Data) == len(growCommand)+8 && string(e.Data[:len(growCommand)]) == growCommand {
@@ -47,7 +47,8 @@ func (b *bulk) Apply(e raft.Entry) any {
 	return nil
 }
 
-// write replaces the file. A saver that reads the old file is not affected.
+// write replaces the state file by renaming a new file over it, so a snapshot in progress can keep reading the old
+// contents.
 func (b *bulk) write(from io.Reader) error {
 	f, err := os.Create(b.path() + ".new")
 	if err != nil {

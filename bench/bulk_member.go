@@ -26,7 +26,7 @@ func newBulkMember(o memberOptions) (system, error) { return &bulkMember{addr: o
 
 func (m *bulkMember) listen(id, dir string) (addr string, err error) {
 	m.id, m.state.dir = raft.PeerID(id), dir
-	// Members are killed here, so warnings are normal.
+	// Log only errors. This benchmark kills members on purpose, so warnings are expected.
 	slog.SetLogLoggerLevel(slog.LevelError)
 	if m.transport, err = m.wire.listen(m.addr, id); err != nil {
 		return "", err

@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// disk is the log file of a member of the system [ideal].
+// disk is the log file of a member of [ideal], the minimal replicated log that the Raft libraries are compared with.
 type disk interface {
 	open(name string) error
 	// write returns once p is durable.
@@ -44,7 +44,7 @@ func (r *ring) write(p []byte) error {
 	return err
 }
 
-// grown is a file that is appended to.
+// grown is an append-only log file that is synced after every write.
 type grown struct {
 	files *countingFS
 	file  vfs.File

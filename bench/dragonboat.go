@@ -17,8 +17,8 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// dragonboats is a member of github.com/lni/dragonboat with tan, its faster log, and its own TCP
-// transport.
+// dragonboats is a Raft member that runs github.com/lni/dragonboat. It uses that library's TCP transport and its faster
+// log store, "tan".
 type dragonboats struct {
 	addr    string
 	host    *dragonboat.NodeHost
@@ -115,7 +115,9 @@ func (s *dragonboats) stop() error {
 
 // dragonboatMachine adapts machine to dragonboat's interface.
 type dragonboatMachine struct {
-	statemachine.IStateMachine // no snapshots are taken
+	// The embedded interface is nil. It only supplies the methods that the benchmark never needs, such as those for
+	// snapshots.
+	statemachine.IStateMachine
 	*machine
 }
 

@@ -42,12 +42,13 @@ type etcd struct {
 	quit   chan struct{}
 	ending sync.WaitGroup
 
-	// Only the run loop uses waiting, term, kept and reads. waiting has a channel for each uncommitted proposal. The
-	// proposals commit in the order of that slice, because only one member has clients.
+	// waiting has a result channel for each uncommitted proposal. Proposals commit in this order, because only one
+	// member has clients. Only the run goroutine may access this field and the next three.
 	waiting []chan error
-	term    uint64 // the term of the proposals in waiting
-	kept    uint64 // the index at which the in-memory log was last compacted
-	reads   etcdReads
+	// term is the term in which the uncommitted proposals were made.
+	term  uint64
+	kept  uint64 // the index at which the in-memory log was last compacted
+	reads etcdReads
 
 	leading atomic.Bool
 	saved   atomic.Uint64
@@ -181,7 +182,7 @@ func (s *etcd) receive(conn net.Conn) {
 	}
 }
 
-// run is the only user of raft, and the only writer to the log and to the other members.
+// run is the member's event loop. No other goroutine uses the RawNode, writes to the log or sends to other members.
 func (s *etcd) run() {
 	ticks := time.NewTicker(etcdTick)
 	defer ticks.Stop()
@@ -270,7 +271,8 @@ func (s *etcd) follow() {
 
 func (s *etcd) commit(e *raftpb.Entry) {
 	if len(e.Data) == 0 {
-		return // a new leader's first entry
+		// Skip the no-op entry that a new leader appends.
+		return
 	}
 	s.add(e.Data)
 	if e.GetTerm() == s.term && len(s.waiting) > 0 {

@@ -14,19 +14,21 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// flooded counts the outcomes of a flood's commands during the measurement.
+// flooded counts the outcomes of the commands that were submitted at a fixed rate to overload a group.
 type flooded struct {
 	Seconds   float64 `json:"seconds"`
 	Submitted uint64  `json:"submitted"`
 	Applied   uint64  `json:"applied"`
-	Busy      uint64  `json:"busy"`   // refused with raft.ErrBusy
-	Failed    uint64  `json:"failed"` // for any other reason
+	Busy      uint64  `json:"busy"` // refused with raft.ErrBusy
+	// Failed counts the commands that failed with an error other than raft.ErrBusy.
+	Failed uint64 `json:"failed"`
 }
 
 const (
 	floodWarm  = time.Second // the warm-up, which fills the queues
 	floodBurst = 16
-	pause      = time.Millisecond // the sleep of a sender that is ahead of its rate, or was refused
+	// pause is how long a client sleeps when it is ahead of its target rate, or after its command was rejected.
+	pause = time.Millisecond
 )
 
 // flood submits commands at a fixed rate without waiting for results, first for floodWarm and then for d. It counts
@@ -75,7 +77,8 @@ func (s *jraft) flood(bytes int, rate float64, d time.Duration) flooded {
 
 // single is the timing of one command of a client that runs without any other load.
 type single struct {
-	At   time.Duration `json:"at"` // when it was first sent, since the client began
+	// At is the time from the client's start until it first sent the command.
+	At   time.Duration `json:"at"`
 	Took time.Duration `json:"took"`
 }
 

@@ -12,7 +12,7 @@ import (
 
 const groupsWithin = 2 * time.Minute
 
-// busyGroupCell is the load on the single busy group.
+// busyGroupCell is the workload for the step in which only one group is busy: 64 clients write 16 KiB commands.
 var busyGroupCell = cell{kindWrite, 16 << 10, 64}
 
 // trickleGap is the mean time between two writes to a group under the light load. It is so long that nearly every
@@ -28,12 +28,12 @@ type fleet struct {
 	o      options
 	result groupsResult
 
-	// written and unknown count the acknowledged and the failed writes that opState does not report, such as the writes
-	// of a killed process.
+	// These fields count the writes that the processes' own counters miss, such as those of a killed process. written
+	// counts acknowledged writes. unknown counts failed writes, which may still have been applied.
 	written, unknown uint64
 }
 
-// groupsResult has the measurements of one fleet.
+// groupsResult has the measurements of one round of the -groups benchmark, for one library and one number of groups.
 type groupsResult struct {
 	System string `json:"system"`
 	Groups int    `json:"groups"`
@@ -51,13 +51,15 @@ type groupsResult struct {
 	LiveBytes        uint64        `json:"live_bytes"`
 
 	// The following fields are measured only for this library.
-	Failover      time.Duration `json:"failover_ns"`
-	Restart       time.Duration `json:"restart_ns"`
-	PressedBytes  uint64        `json:"pressed_bytes"`
-	PeakDiskBytes [2]int64      `json:"peak_disk_bytes"` // in each half of the busy group's load
+	Failover     time.Duration `json:"failover_ns"`
+	Restart      time.Duration `json:"restart_ns"`
+	PressedBytes uint64        `json:"pressed_bytes"`
+	// PeakDiskBytes is the peak size of the data directory while one group is under heavy load, in the first and in the
+	// second half of that time.
+	PeakDiskBytes [2]int64 `json:"peak_disk_bytes"`
 }
 
-// measureFleet runs all steps of -groups on a new fleet, and removes its data.
+// measureFleet starts three new processes, runs one round of the -groups benchmark on them, and removes their data.
 func measureFleet(o options, system string, groups, round int) (_ groupsResult, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return groupsResult{}, err
@@ -156,7 +158,8 @@ func (f *fleet) start() error {
 	return err
 }
 
-// trickle measures the light load. It counts all CPU time of the processes, including their idle cost.
+// trickle measures the CPU time per write when each group is written only rarely. The result includes the CPU time that
+// the processes use while idle.
 func (f *fleet) trickle() error {
 	var written uint64
 	write := func(d time.Duration) error {
@@ -179,7 +182,8 @@ func (f *fleet) trickle() error {
 	return err
 }
 
-// load gives each process clients in proportion to the groups that it leads.
+// load measures all groups under full load. It divides the clients among the processes in proportion to the number of
+// groups that each process leads.
 func (f *fleet) load() error {
 	census, err := f.census()
 	if err != nil {
@@ -230,7 +234,8 @@ func (f *fleet) usageOf(step func() error) (usage, error) {
 func (f *fleet) rest() error {
 	asleep := 6 * time.Second
 	if f.system == nameDragonboat {
-		asleep = 25 * time.Second // dragonboat quiesces after twenty election timeouts
+		// Wait longer for dragonboat, whose groups become quiescent only after twenty election timeouts.
+		asleep = 25 * time.Second
 	}
 	<-time.After(cmp.Or(f.o.idle, asleep))
 	began := time.Now()

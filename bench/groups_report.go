@@ -17,8 +17,11 @@ type groupsColumn struct {
 	results []groupsResult
 }
 
-// runGroups measures one fleet at a time, because the idle groups of one fleet would disturb another. Every system runs
-// with the first group count in o.groups. Only the first system and the baseline also run with the other counts.
+// runGroups runs the -groups benchmark. It measures one library at a time, because even idle groups would disturb
+// another measurement.
+//
+// Every library runs with the first group count in o.groups. The other counts are used only for the first library and
+// for the -baseline build.
 func runGroups(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
 		idle: idleShare()}

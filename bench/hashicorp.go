@@ -97,7 +97,8 @@ func (s *hashicorp) stop() error {
 
 // hashicorpMachine adapts machine to hashicorp/raft's interface.
 type hashicorpMachine struct {
-	hraft.FSM // no snapshots are taken
+	// The embedded interface is nil. It only supplies Snapshot and Restore, which are never called in this benchmark.
+	hraft.FSM
 	*machine
 }
 

@@ -8,7 +8,7 @@ import (
 // host is a library that runs a member of many groups in one process.
 type host interface {
 	listen(id, dir string) (addr string, err error)
-	// startGroup is called for the groups 0, 1, 2 and so on.
+	// startGroup starts this process's member of a group. Groups are started in order, beginning with 0.
 	startGroup(group int, peers []peer, m *machine) error
 	// leader reports whether a group's leader is known, and whether it is in this process.
 	leader(group int) (known, here bool)
@@ -16,8 +16,8 @@ type host interface {
 	stop() error
 }
 
-// dragonboatHost uses dragonboat's default log store, which all groups share. It does not use tan, which has separate
-// files for each group.
+// dragonboatHost runs many dragonboat groups in one process. They share dragonboat's default log store. Its other
+// store, "tan", is not used, because it keeps separate files for each group.
 type dragonboatHost struct {
 	dragonboats
 	sessions []*dclient.Session

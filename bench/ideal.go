@@ -9,10 +9,11 @@ import (
 	"sync"
 )
 
-// ideal shows what the machine allows. It is a replicated log without Raft: no terms, no elections,
-// no checks. Peers[0] leads forever. The commands that arrive while a batch is written form the
-// next batch. A batch goes to both followers and then to the local disk, and is committed when two
-// of the three members have it on disk.
+// ideal is a minimal replicated log that shows the best performance this machine can reach. It has no terms, elections
+// or consistency checks, and the first peer is always the leader.
+//
+// Commands that arrive while a batch is being written form the next batch. The leader sends a batch to both followers,
+// and then writes it to its own disk. A batch is committed once two of the three members have it on disk.
 type ideal struct {
 	listener net.Listener
 	disk     disk
@@ -130,13 +131,14 @@ func (s *ideal) take() *idealBatch {
 	return b
 }
 
-// run is the leader's only writer.
+// run is the leader's write loop. It sends each batch to the followers, and then writes it to the local disk.
 func (s *ideal) run() {
 	defer s.ending.Done()
 	for range s.wake {
 		b := s.take()
 		if b == nil {
-			continue // fail has emptied the batch
+			// The batch is empty, because its commands have already been failed after an I/O error.
+			continue
 		}
 		for _, conn := range s.conns {
 			if _, err := conn.Write(b.frame); err != nil {
@@ -213,7 +215,8 @@ func (s *ideal) fail(err error) {
 	}
 }
 
-// follow writes everything that has arrived with one sync, and acknowledges the last batch.
+// follow is a follower's loop. It writes all batches received so far with a single sync, and acknowledges the last of
+// them.
 func (s *ideal) follow() {
 	defer s.ending.Done()
 	conn, err := s.listener.Accept()
@@ -249,7 +252,8 @@ func (s *ideal) follow() {
 	}
 }
 
-// frames returns how many bytes of buf are whole frames, and the number of the last.
+// frames returns the total length of the complete frames at the start of buf, and the batch number in the last complete
+// frame.
 func frames(buf []byte) (whole int, last uint64) {
 	for len(buf)-whole >= idealHead {
 		n := 4 + int(binary.LittleEndian.Uint32(buf[whole:]))

@@ -18,7 +18,8 @@ import (
 // It also kills the receiver and the sender during a snapshot install.
 const installCommand = "install"
 
-// installer is a group whose third member falls behind.
+// installer runs the catch-up benchmark. It stops the last of a group's three members, and measures how that member
+// catches up.
 type installer struct {
 	*cluster
 	o       options
@@ -26,7 +27,7 @@ type installer struct {
 	size    int64
 	entries int
 	saves   int
-	// third is the parent of the third member's data directory during installs.
+	// third is the directory under which the member that receives the snapshot stores its data (the -third flag).
 	third string
 	load  request
 }
@@ -114,7 +115,7 @@ func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error
 
 func (g *installer) say(format string, args ...any) { fmt.Fprintf(g.out, format+"\n", args...) }
 
-// startLate starts the third member in the directory for installs, which is empty at first.
+// startLate starts the member that is to receive the snapshot. Its data directory is empty on the first call.
 func (g *installer) startLate() error {
 	return g.relaunch(late, options{dir: g.third, limit: g.o.limit})
 }
@@ -144,8 +145,8 @@ func (g *installer) catchUp(leader *process) error {
 	return nil
 }
 
-// writes prints the clients' latency while step runs, or for the duration of -time if step is nil. It returns how long
-// that took.
+// writes runs the step function while clients write, prints the clients' latency, and returns the step's duration. A
+// nil step just waits for the duration of the -time flag.
 func (g *installer) writes(leader *process, when string, step func() error) (time.Duration, error) {
 	load := g.load
 	if step == nil {
@@ -193,7 +194,8 @@ func (g *installer) install(leader *process) error {
 	if err != nil {
 		return err
 	}
-	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak}) // the first request resets the peak
+	// Read the peak memory use twice. Each read resets the peak, so the second read gives the level before the install.
+	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak})
 	if err != nil {
 		return err
 	}
@@ -239,7 +241,8 @@ func (g *installer) kills(leader *process) error {
 	if err == nil {
 		_, err = other.await("applying", func(r replica) bool { return r.Applied == at.Replica.Last })
 	}
-	if err == nil { // take the same snapshot on both members
+	// Have both running members take a snapshot at the same index, so that either can send it.
+	if err == nil {
 		_, err = askAll([]*process{leader, other}, request{Op: opSnapshot})
 	}
 	began := time.Now()
@@ -265,7 +268,7 @@ func (g *installer) kills(leader *process) error {
 	return sameFile(other, p)
 }
 
-// killAt kills victim once the third member has received the given number of snapshot bytes.
+// killAt kills the victim process once the lagging member has received the given number of snapshot bytes.
 func (g *installer) killAt(victim *process, bytes int64) error {
 	at, err := g.members[late].await("the fetch", func(r replica) bool { return r.Arrived >= bytes })
 	if err != nil {

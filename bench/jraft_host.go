@@ -13,7 +13,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// jraftHost is node.Host with its defaults, except that MaxGroups allows for all groups.
+// jraftHost runs many groups on a node.Host. It uses the default options, except that MaxGroups is the number of groups
+// in the benchmark.
 type jraftHost struct {
 	wire      wire
 	addr      string

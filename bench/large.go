@@ -26,7 +26,7 @@ type large struct {
 	earlierCampaigns uint64
 }
 
-// runLarge measures one size after the other. It fails after an election or a failed write.
+// runLarge runs the -large benchmark once for each number of keys. It fails if an election happens or a write fails.
 func runLarge(o options, out, progress io.Writer) error {
 	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
 		idle: idleShare()}
@@ -43,7 +43,8 @@ func runLarge(o options, out, progress io.Writer) error {
 		show(o, out)
 }
 
-// measureLarge takes a new service through all steps, and removes its data.
+// measureLarge starts a new service, fills it with the given number of keys, runs the -large measurements, and removes
+// the data.
 func measureLarge(o options, keys int, progress io.Writer) (_ []figure, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return nil, err
@@ -178,8 +179,8 @@ func (l *large) stopFollower() error {
 	return errors.Join(err, p.stop())
 }
 
-// catchUp waits until a member has applied what the leader had applied at the previous poll, and all voters count
-// toward the quorum.
+// catchUp polls until the member has reached the leader's applied index from the previous poll, and the leader counts
+// every voter toward the quorum again.
 func (l *large) catchUp(member int) error {
 	var leader answer
 	return poll("catching up", func() (bool, error) {

@@ -74,8 +74,8 @@ func measureSyncs(
 	return t, err
 }
 
-// atOnce starts the three writes together, as if one client wrote to three members without a
-// network.
+// atOnce runs the three disk writers in lockstep: they start each write together. This models a single client that
+// writes to three members, without network delay.
 func atOnce(writers *[members]syncWriter, end time.Time) {
 	for time.Now().Before(end) {
 		var turn sync.WaitGroup
@@ -86,8 +86,8 @@ func atOnce(writers *[members]syncWriter, end time.Time) {
 	}
 }
 
-// free lets each writer continue as soon as its own sync is done. So the disk always has three syncs pending that
-// started at different times, as with members that share a disk.
+// free runs the three disk writers independently: each starts its next write as soon as its own sync is done. This
+// models members that share a disk, whose syncs overlap but start at different times.
 func free(writers *[members]syncWriter, end time.Time) {
 	var all sync.WaitGroup
 	for i := range writers {
@@ -181,7 +181,8 @@ func runEcho(in io.Reader, out io.Writer) error {
 	}()
 	conn, err := listener.Accept()
 	if err != nil {
-		return nil // the benchmark has ended
+		// The listener was closed because the benchmark has ended, which is not an error.
+		return nil
 	}
 	buf := make([]byte, roundTripBytes)
 	for {

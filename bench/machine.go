@@ -13,7 +13,7 @@ type machine struct {
 	now digest
 }
 
-// digest is the state of a machine.
+// digest summarizes the commands that a state machine has applied, so that members can be compared.
 type digest struct {
 	Commands uint64 `json:"commands"`
 	Bytes    uint64 `json:"bytes"`

@@ -29,7 +29,9 @@ func (o overload) String() string {
 
 const (
 	overloadFactor = 10
-	maxClientBytes = 8 << 20 // half of what a member accepts, so that no client is refused
+	// maxClientBytes caps the bytes that all clients have in flight while the peak throughput is measured. It is half
+	// of a member's limit on pending commands, so that no command is rejected.
+	maxClientBytes = 8 << 20
 )
 
 // overloaded has the measurements of one round of an overload.
@@ -37,7 +39,8 @@ type overloaded struct {
 	overload
 	// clients is the number of clients that achieved the best goodput without overload.
 	clients int
-	// best is that goodput in commands per second, as the mean of measurements before and after the flood.
+	// best is the peak throughput without overload, in commands per second. It is the mean of a measurement before the
+	// overload and one after it.
 	best float64
 	// offered is the number of commands per second that the flood submitted.
 	offered float64
@@ -45,13 +48,13 @@ type overloaded struct {
 	goodput float64
 	// busy is the share of the flood's commands that were refused with raft.ErrBusy.
 	busy float64
-	// failed counts the commands that failed for other reasons.
+	// failed counts the commands that failed with an error other than raft.ErrBusy.
 	failed uint64
 	// peaks has the peak memory of each member, the leader first.
 	peaks []peak
 	// terms are the leader's terms before and after the flood.
 	terms [2]uint64
-	// alone is the median latency of a single client before the flood.
+	// alone is the median latency of a single client before the group is overloaded.
 	alone time.Duration
 	// back is the time from the end of the flood until a single client's latency had recovered, or -1 if it did not
 	// recover.
@@ -66,7 +69,7 @@ const (
 	maxResident = 512 << 20
 )
 
-// runOverload checks that a group keeps its throughput when it is offered ten times as much load.
+// runOverload checks that a group keeps its throughput when clients submit ten times as many commands as it can handle.
 func runOverload(o options, out, progress io.Writer) error {
 	var all []overloaded
 	for round := range o.rounds {

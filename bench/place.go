@@ -64,7 +64,9 @@ func processorTimes() (idle, all float64) {
 	stat, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(stat), "\n")
 	for i, field := range strings.Fields(line) {
-		if n, err := strconv.ParseFloat(field, 64); err == nil && i <= 8 { // later fields are guest times, which are already included
+		// Sum only the first eight numbers of /proc/stat. The rest are guest times, which Linux also counts in the
+		// earlier numbers.
+		if n, err := strconv.ParseFloat(field, 64); err == nil && i <= 8 {
 			all += n
 			if i == 4 {
 				idle = n

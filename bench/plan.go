@@ -18,7 +18,8 @@ const (
 	kindFollowerRead  = "follower read"
 )
 
-// forwarded maps each kind of load that runs on a follower to the plain kind that its clients send.
+// forwarded maps each kind of workload that runs on a follower to the operation that its clients perform: a write or a
+// read.
 var forwarded = map[string]string{kindFollowerWrite: kindWrite, kindFollowerRead: kindRead}
 
 // cell is a kind of load. Each client sends the next request when the last one is answered.
@@ -39,7 +40,7 @@ func (c cell) onlyReads() bool {
 	return c.Kind == kindRead || c.Kind == kindLease || c.Kind == kindFollowerRead
 }
 
-// label is String without "write", which most rows would repeat.
+// label returns the workload's name for a table row. It omits the prefix "write", which most rows would repeat.
 func (c cell) label() string { return strings.TrimPrefix(c.String(), kindWrite+" ") }
 
 func formatSize(bytes int) string {
@@ -100,7 +101,8 @@ func parseCell(text string) (cell, error) {
 	return c, nil
 }
 
-// parseSystems reads a list of servers, or one of libraries.
+// parseSystems parses a comma-separated list of the systems to measure. They must be standalone servers if servers is
+// true, and libraries otherwise.
 func parseSystems(list string, servers bool) (names []string, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		name = strings.TrimSpace(name)

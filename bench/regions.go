@@ -30,12 +30,13 @@ var regionRows = []struct {
 	{"write through a follower", cell{kindWrite, 128, 64}, true},
 }
 
-// bulkCell keeps 8 MiB in flight, which is twice the default replication window, because a write through a follower
-// takes two round trips.
+// bulkCell is the workload that measures bandwidth. It keeps 8 MiB in flight, twice the default replication window. A
+// write through a follower takes two round trips, so it needs that much to fill the window.
 var bulkCell = cell{kindWrite, 16 << 10, 512}
 
 const (
-	addRate   = 20_000 // writes in a second, while a voter is added
+	// addRate is the background load, in writes per second, while a voter is being added.
+	addRate   = 20_000
 	addWithin = 30 * time.Second
 )
 
@@ -130,8 +131,8 @@ func measureAdd(o options) (f figure, err error) {
 	if err != nil {
 		return f, err
 	}
-	// The new voter sends its responses over its own, undelayed connections, so put the whole round-trip delay on the
-	// messages to that voter.
+	// Apply the whole simulated round-trip time to the messages sent to the new voter. Its responses travel over
+	// connections that have no delay.
 	far, err := c.launch(o, o.delay, 0)
 	if err == nil {
 		_, err = c.members[members].ask(request{Op: opStart})
@@ -144,8 +145,8 @@ func measureAdd(o options) (f figure, err error) {
 		err
 }
 
-// add starts a load of rate commands per second, waits for a second, and returns how long it then takes to add a
-// voter.
+// add returns how long it takes to add p as a voter under load. The load runs at the given rate in commands per second,
+// and starts one second earlier.
 func (s *jraft) add(p peer, rate float64) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), addWithin)
 	ended := make(chan struct{})

@@ -35,8 +35,10 @@ var modules = map[string][]string{
 type circumstances struct {
 	command string
 	machine string
-	more    string  // extra lines for the report
-	idle    float64 // the idle share of the processors: the lower of before and after
+	more    string // extra lines for the report
+	// idle is the fraction of CPU time that was idle. It is sampled before and after the benchmark, and the lower value
+	// is kept.
+	idle float64
 }
 
 const quiet = 0.9
@@ -70,7 +72,7 @@ type section struct {
 	name, text, picture string
 }
 
-// show writes the section to out, and to the documents if asked to.
+// show prints the section to out. With the -write flag, it also updates the section in the Markdown documentation.
 func (s section) show(o options, out io.Writer) error {
 	if _, err := io.WriteString(out, s.text); err != nil || o.write == "" {
 		return err
@@ -78,9 +80,9 @@ func (s section) show(o options, out io.Writer) error {
 	return s.write(o.write)
 }
 
-// write replaces the section's previous version, between the lines <!-- name --> and <!-- /name -->. It edits
-// PERFORMANCE.md in the directory docs if that file has those lines, and otherwise bench/README.md. It writes the
-// section's picture to docs/images, because the manual shows the picture too.
+// write updates this section in the documentation, by replacing the text between the markers <!-- name --> and <!--
+// /name -->. It looks for the markers in docs/PERFORMANCE.md, and then in bench/README.md. The section's chart always
+// goes to docs/images, where the manual uses it.
 func (s section) write(docs string) error {
 	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	file := filepath.Join(docs, "PERFORMANCE.md")
@@ -107,7 +109,7 @@ func (s section) write(docs string) error {
 	return os.WriteFile(file, []byte(before+begin+s.text+end+after), 0o644)
 }
 
-// comparison is what -peers reports.
+// comparison has the measurements for the -peers report, which compares this library with other Raft libraries.
 type comparison struct {
 	all     []measurement
 	cells   []cell
@@ -116,7 +118,8 @@ type comparison struct {
 
 func compare(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
-		return wires[s].tls || s == nameBaseline // the report shows these systems only in ratios
+		// The TLS variants and the -baseline build get no column of their own. They appear only in the table of ratios.
+		return wires[s].tls || s == nameBaseline
 	})}
 	var groups []group
 	bars := slices.DeleteFunc(slices.Clone(p.systems), func(s string) bool { return s == nameIdeal })
@@ -181,7 +184,8 @@ func (p comparison) median(c cell, system string, f func(measurement) float64) f
 	return median(key{c, system}.in(p.all), f)
 }
 
-// ratio compares two systems in each round, and returns the median.
+// ratio divides one system's value of the metric f by the other system's value in each round, and returns the median of
+// those ratios.
 func (p comparison) ratio(c cell, system, other string, f func(measurement) float64) float64 {
 	return ratios(key{c, system}.in(p.all), key{c, other}.in(p.all),
 		func(mine, theirs measurement) float64 { return f(mine) / f(theirs) })

@@ -20,9 +20,12 @@ const (
 
 func (p peer) port(which int) string { return strings.Fields(p.Addr)[which] }
 
-// server is the common part of the systems whose clients are in another process.
+// server has the code shared by the benchmarked standalone servers, such as etcd. Their clients run in a separate
+// process.
 type server struct {
-	addr     string // anyPort, or the server's addresses before a restart
+	// addr lists the addresses to listen on. On the first start it is anyPort, to pick free ports. A restarted server
+	// is given its previous addresses.
+	addr     string
 	self     peer
 	dir      string
 	reserved []net.Listener
@@ -33,7 +36,8 @@ var errServer = errors.New("a server has no clients in its process")
 func (*server) apply([]byte) error { return errServer }
 func (*server) read() error        { return errServer }
 
-// listen reserves the ports until release, and writes tls.crt, tls.key and ca.crt into dir.
+// listen picks the server's ports, and keeps them bound until [server.release] is called. It also writes tls.crt,
+// tls.key and ca.crt into dir.
 func (s *server) listen(id, dir string) (string, error) {
 	if s.addr == anyPort {
 		var addrs []string
@@ -65,6 +69,7 @@ func (s *server) listen(id, dir string) (string, error) {
 
 func (s *server) release() {
 	for _, l := range s.reserved {
-		_ = l.Close() // it has accepted nothing
+		// The listener only reserved a port, so an error from Close does not matter.
+		_ = l.Close()
 	}
 }

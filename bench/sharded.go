@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// sharded is the system of -groups. Each write goes to a random group among those that this process led at the last
-// call of census.
+// sharded runs many groups in one process, for the -groups benchmark. Each write goes to a random group that this
+// process leads, as last recorded by [sharded.census].
 type sharded struct {
 	host
 	dir      string
@@ -23,13 +23,14 @@ type sharded struct {
 	logOnce  sync.Once
 }
 
-// hosted is what a process of -groups reports.
+// hosted has the statistics that one process reports in the -groups benchmark.
 type hosted struct {
 	Leaderless, Led int
 	Goroutines      int
 	LiveBytes       uint64 // the bytes of heap and stacks in use
 
-	Written, Failed uint64 // the writes of trickle, sweep or loadOneGroup
+	// Written and Failed count the successful and the failed writes of one benchmark step.
+	Written, Failed uint64
 	PeakDiskBytes   [2]int64
 }
 
@@ -54,9 +55,11 @@ func (s *sharded) start(peers []peer) error {
 	return nil
 }
 
-func (s *sharded) leads() bool   { return len(s.led) > 0 }
-func (s *sharded) read() error   { return errNoReads }
-func (s *sharded) syncs() uint64 { return 0 } // not reported
+func (s *sharded) leads() bool { return len(s.led) > 0 }
+func (s *sharded) read() error { return errNoReads }
+
+// syncs returns 0, because the -groups benchmark does not count disk syncs.
+func (s *sharded) syncs() uint64 { return 0 }
 
 func (s *sharded) apply(cmd []byte) error {
 	if err := s.applyTo(s.led[rand.IntN(len(s.led))], cmd); err != nil {

@@ -7,19 +7,24 @@ import (
 	"strings"
 )
 
-// measurement is one line of JSON: the limits of the machine, or a cell in a system, in a round.
+// measurement is one line of the benchmark's JSON output. It has either the machine's raw disk and network latencies,
+// or one system's results for one round of a workload.
 type measurement struct {
 	Type  string `json:"type"`
 	Round int    `json:"round"`
 
-	// The following fields are set for typeLimits. They are medians, in microseconds.
-	AtOnce        syncTimes `json:"syncs_at_once,omitzero"` // in lockstep
-	Free          syncTimes `json:"syncs_free,omitzero"`    // each writer continues as soon as its sync is done
-	RoundTrip     float64   `json:"round_trip_us,omitempty"`
-	GRPCRoundTrip float64   `json:"grpc_round_trip_us,omitempty"` // over one stream
-	IdleRoundTrip float64   `json:"idle_round_trip_us,omitempty"` // when both sides have slept before
+	// The following fields are the machine's raw disk and network latencies, as medians in microseconds. They are set
+	// if Type is typeLimits.
+	AtOnce syncTimes `json:"syncs_at_once,omitzero"` // the disk writers start each write together
+	// Free has the sync times when the disk writers run independently, without waiting for each other.
+	Free      syncTimes `json:"syncs_free,omitzero"`
+	RoundTrip float64   `json:"round_trip_us,omitempty"`
+	// GRPCRoundTrip is the round-trip time of a message over an open gRPC stream.
+	GRPCRoundTrip float64 `json:"grpc_round_trip_us,omitempty"`
+	// IdleRoundTrip is the TCP round-trip time after a pause, which includes waking up the processes.
+	IdleRoundTrip float64 `json:"idle_round_trip_us,omitempty"`
 
-	// The following fields are set for typeCell.
+	// The following fields are one system's results under one workload. They are set if Type is typeCell.
 	System string `json:"system,omitempty"`
 	Leader string `json:"leader,omitempty"`
 	Cell   cell   `json:"cell,omitzero"`
@@ -77,13 +82,13 @@ func writeTable(out io.Writer, all []measurement) error {
 	return err
 }
 
-// key identifies the measurements of one row.
+// key identifies a row of the results table by its workload and the measured system.
 type key struct {
 	cell   cell
 	system string
 }
 
-// keys returns all keys, in the order of the first round.
+// keys returns the distinct pairs of workload and system, in the order in which they were first measured.
 func keys(all []measurement) (ks []key) {
 	for _, m := range all {
 		k := key{m.Cell, m.System}
@@ -116,8 +121,8 @@ func writeRow(b *strings.Builder, k key, all []measurement) {
 		of(func(m measurement) float64 { return float64(m.HeapBytes) / 1e6 }))
 }
 
-// writeLatency compares the latency of a single client with the limits of the machine, and with
-// ideal.
+// writeLatency prints a single client's median latency as a multiple of the machine's raw sync and round-trip time, and
+// as a multiple of the latency of [ideal], a replicated log without Raft.
 func writeLatency(b *strings.Builder, k key, all []measurement) {
 	fmt.Fprintf(b, "\n%v: p50 of %s is %.2f x (three files synced at once + a round trip), "+
 		"%.2f x (by free-running loops + one after idleness)", k.cell, k.system,
@@ -133,7 +138,8 @@ func writeLatency(b *strings.Builder, k key, all []measurement) {
 	b.WriteByte('\n')
 }
 
-// toIdeal returns the throughput relative to an ideal's, or "" if that was not measured.
+// toIdeal formats the throughput of row k relative to the named variant of [ideal], a replicated log without Raft. It
+// returns "" if there is nothing to compare.
 func toIdeal(k key, ideal string, all []measurement) string {
 	r := ratios(k.in(all), key{k.cell, ideal}.in(all),
 		func(mine, ideal measurement) float64 { return mine.OpsPerSecond / ideal.OpsPerSecond })
@@ -143,7 +149,8 @@ func toIdeal(k key, ideal string, all []measurement) string {
 	return fmt.Sprintf("%.2f", r)
 }
 
-// toFloor returns the latency relative to a limit of the machine.
+// toFloor returns the median latency of row k divided by a lower bound. The limit function computes that bound from the
+// machine's raw disk and network latencies.
 func toFloor(k key, all []measurement, limit func(measurement) float64) float64 {
 	limits := only(all, func(m measurement) bool { return m.Type == typeLimits })
 	return ratios(k.in(all), limits, func(mine, m measurement) float64 { return mine.P50 / limit(m) })

@@ -18,8 +18,10 @@ import (
 type timeline struct {
 	mu    sync.Mutex
 	begin time.Time
-	last  int // the last slot, which also takes all later completions
-	at    int // the slot that is being filled
+	// last is the index of the timeline's final interval. Writes that complete later are counted in that interval too.
+	last int
+	// at is the index of the interval for which latencies are currently being collected.
+	at    int
 	now   histogram
 	slots []slot
 }
@@ -33,7 +35,7 @@ type slot struct {
 
 const slotTime = 100 * time.Millisecond
 
-// limit sets the duration of the timeline. It must be called before note.
+// limit sets the duration of the timeline. Call it before recording any latency.
 func (t *timeline) limit(d time.Duration) {
 	if t != nil {
 		t.last = max(int(d/slotTime)-1, 0)
@@ -75,7 +77,7 @@ func (t *timeline) close() []slot {
 	return t.slots
 }
 
-// timelineCell is the load of -timeline, unless others are asked for.
+// timelineCell is the default workload of the -timeline benchmark: 64 clients write 128-byte commands.
 const timelineCell = "128x64"
 
 // longWrite is the latency above which a write counts as stalled.
@@ -142,8 +144,8 @@ func (r rounds) row() string {
 		middleOf(each)/1000, strings.Join(sorted, ", "))
 }
 
-// latencies returns the report of -timeline. If before names the JSON file of an earlier run, the report shows that
-// run's timelines first.
+// latencies builds the -timeline report of latency over time. The "before" argument may name the JSON file of an
+// earlier run, whose results are then shown first for comparison.
 func latencies(before string, all []measurement, c circumstances) (section, error) {
 	found := roundsIn(all, "")
 	if before != "" {
@@ -163,7 +165,7 @@ func latencies(before string, all []measurement, c circumstances) (section, erro
 	return section{name: "latency", text: text, picture: drawLatencies(title, shown)}, nil
 }
 
-// readLines reads what -json has written.
+// readLines reads the measurements from a file that was written with the -json flag.
 func readLines(name string) (all []measurement, err error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -7,12 +7,15 @@ type usage struct {
 	CPUNanos uint64 `json:"cpu_nanos"`
 	Switches uint64 `json:"switches"` // context switches, voluntary and involuntary
 	Allocs   uint64 `json:"allocs"`
-	Bytes    uint64 `json:"bytes"` // allocated
-	Heap     uint64 `json:"heap"`  // bytes in use now
-	Syncs    uint64 `json:"syncs"`
-	Ops      uint64 `json:"ops"` // completed by clients
+	// Bytes is the total size of all heap allocations.
+	Bytes uint64 `json:"bytes"`
+	Heap  uint64 `json:"heap"` // bytes in use now
+	Syncs uint64 `json:"syncs"`
+	// Ops is the number of operations that clients have completed.
+	Ops uint64 `json:"ops"`
 
-	ClientCPUNanos uint64 `json:"-"` // set for a cluster whose clients have their own process
+	// ClientCPUNanos is the clients' CPU time. It is set only if they run in a separate process.
+	ClientCPUNanos uint64 `json:"-"`
 }
 
 // readUsage returns this process's usage. It does not stop the world, so it may be called during a measurement.

@@ -15,7 +15,7 @@ func (p comparison) busy(c cell, system string) float64 {
 	})
 }
 
-// bestPeer returns the other library with the most operations per second in a cell.
+// bestPeer returns the name of the competing library with the highest throughput under workload c.
 func (p comparison) bestPeer(c cell) (best string) {
 	for _, s := range p.systems {
 		if modules[s] != nil && p.median(c, s, opsPerSecond) > p.median(c, best, opsPerSecond) {
@@ -25,7 +25,8 @@ func (p comparison) bestPeer(c cell) (best string) {
 	return best
 }
 
-// leads shows how this library does against the best other one, against the baseline, and with TLS.
+// leads returns a table of throughput ratios. It compares this library with its fastest competitor and with the
+// -baseline build, and compares TLS with plain text.
 func (p comparison) leads() string {
 	var b strings.Builder
 	b.WriteString("\nRatios of operations per second:\n\n| bytes x clients | best peer | " +
@@ -48,7 +49,8 @@ func (p comparison) leads() string {
 	return b.String()
 }
 
-// bounds compares the latency of a single client with what the machine allows.
+// bounds returns text that compares a single client's write latency with its lower bound: one disk sync plus one
+// network round trip.
 func (p comparison) bounds() string {
 	var b strings.Builder
 	limits := only(p.all, func(m measurement) bool { return m.Type == typeLimits })
@@ -62,10 +64,11 @@ func (p comparison) bounds() string {
 	return b.String()
 }
 
-// tie is the largest difference that counts as noise: 5 %, after rounding.
+// tie is the relative difference below which two results count as equal. It covers every difference that rounds to 5 %
+// or less.
 const tie = 0.055
 
-// losses lists the cells in which another library did better than jraft.
+// losses lists the workloads for which another library did better than jraft.
 func (p comparison) losses() string {
 	var b strings.Builder
 	for _, by := range []struct {
