@@ -16,7 +16,8 @@ type requestBody struct {
 	get    func() (io.ReadCloser, error)
 	// stream is set for a body without GetBody.
 	stream *stream
-	// unsent is true while current has not been passed to any attempt, and so still has to be closed.
+	// unsent is true until the current body is handed to an attempt. An attempt closes its body, but an unsent body
+	// must be closed by the release method.
 	unsent bool
 }
 
@@ -66,7 +67,7 @@ func (b *requestBody) rewind() bool {
 	return next != nil
 }
 
-// release is called after the last attempt.
+// release closes the request's body, or leaves that to an attempt that still uses it. Call it after the last attempt.
 func (b *requestBody) release() {
 	if b.unsent {
 		_ = b.current.Close()
@@ -82,11 +83,13 @@ type stream struct {
 	source io.ReadCloser
 
 	mu sync.Mutex
-	// borrower is the only loan that may read. It is nil when the source has been closed.
+	// borrower is the reader given to the latest attempt. The readers of earlier attempts may no longer read the body.
+	// It is nil once the underlying body is closed.
 	borrower *loan
-	// final says that there will be no other loan, because the borrower has begun to read or the request has ended.
+	// final is true once the body can't be given to another attempt, because an attempt has begun to read it or the
+	// request has ended.
 	final bool
-	// returned says that the borrower has closed its loan.
+	// returned is true once the latest attempt has closed its reader of the body.
 	returned bool
 }
 
@@ -95,7 +98,8 @@ type loan struct{ stream *stream }
 
 var errBodyTaken = errors.New("client: the request's body was closed, or is being read by another attempt")
 
-// lend returns a new loan and ends the earlier one. It returns nil if a part of the stream has been read.
+// lend returns a reader of the body for a new attempt, and invalidates the previous attempt's reader. It returns nil if
+// an attempt has already begun to read.
 func (s *stream) lend() io.ReadCloser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +112,8 @@ func (s *stream) lend() io.ReadCloser {
 
 func (s *stream) release() { _ = s.update(func() { s.final = true }) }
 
-// update calls change with the lock, and then closes the source if nobody will read it any more.
+// update runs the given function while holding s.mu. It then closes the underlying body if no attempt will read it any
+// more.
 func (s *stream) update(change func()) error {
 	s.mu.Lock()
 	change()

@@ -7,21 +7,22 @@ import (
 	"time"
 )
 
-// groupClock estimates the time of the service's log, by which keys expire.
+// groupClock estimates the Raft group's clock, which timestamps log entries and decides when idempotency keys expire.
 //
-// No guarantee depends on the estimate. If the estimate is ahead, keys are kept longer than necessary. If it is behind,
-// the service refuses the write, and reports the log's time.
+// No guarantee depends on the estimate. If it is ahead, keys are kept longer than necessary. If it is too far behind,
+// the service rejects the key as expired, and reports the group's time.
 type groupClock struct {
 	mu sync.Mutex
-	// offsets has how far each member's clock is ahead of this machine's, by the Date of its last answer to a write.
+	// offsets maps each member to how far its clock is ahead of the local clock. The offset comes from the Date header
+	// of the member's last response to a write.
 	offsets map[int]time.Duration
-	// refused is the time that the group reported when it last refused an expired key. refusedAt is when that refusal
-	// arrived.
+	// refused is the group's clock reading from the last response that rejected an idempotency key as expired.
+	// refusedAt is the local time when that response arrived.
 	refused, refusedAt time.Time
 }
 
-// observe notes the times in a member's answer to a write. Answers to reads are not used, because they might come from
-// a cache.
+// observe updates the estimate of the group's clock from the headers of a member's response to a write. Responses to
+// reads are not used, because they might come from a cache.
 func (c *groupClock) observe(member int, response *http.Response) {
 	date, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
@@ -41,7 +42,8 @@ func (c *groupClock) observe(member int, response *http.Response) {
 	}
 }
 
-// now returns the estimate. There is none before the first answer, because this machine's clock alone may be far off.
+// now estimates the current time on the group's clock. known is false until a member has responded, because the local
+// clock alone may be far off.
 func (c *groupClock) now() (estimate time.Time, known bool) {
 	now := time.Now()
 	c.mu.Lock()
@@ -49,8 +51,9 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	if len(c.offsets) == 0 {
 		return time.Time{}, false
 	}
-	// The log's time follows the clocks of a majority, so take the median offset. This machine's clock counts too, with
-	// the offset 0. A tie between two middle values goes to the later time.
+	// The group's clock follows the clocks of a majority of its members, so use the median of their offsets. The slice
+	// starts with one zero, which is the local clock's offset. With an even count, use the later of the two middle
+	// values.
 	offsets := make([]time.Duration, 1, 8)
 	for _, offset := range c.offsets {
 		offsets = append(offsets, offset)
@@ -58,8 +61,9 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	slices.Sort(offsets)
 	estimate = now.Round(0).Add(offsets[len(offsets)/2])
 	if !c.refused.IsZero() {
-		// After the members' clocks were set back, the log's time is ahead of all of them. It then advances at 90% of
-		// real time until the clocks have caught up.
+		// If the members' clocks were set back, the timestamps in the log are ahead of all of them, and advance at 90%
+		// of real time until the clocks catch up. So also extrapolate at that rate from the time that the group last
+		// reported.
 		if ahead := c.refused.Add(now.Sub(c.refusedAt) / 10 * 9); ahead.After(estimate) {
 			estimate = ahead
 		}

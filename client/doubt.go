@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// doubt is a reason why a request that has failed may have changed something. Its text ends the request's error.
+// doubt explains why a write may have been applied although its request has failed. The text is appended to the
+// request's error message.
 type doubt string
 
 const (
@@ -15,10 +16,12 @@ const (
 	doubtOwnKey   doubt = "this call has changed nothing, but an earlier one with its idempotency key may have, so keep the key"
 )
 
-// initialDoubt returns the doubt that a request has before its first attempt.
+// initialDoubt returns why a write may have been applied even before r is first sent: r follows the redirect of a
+// write, or carries an idempotency key that the caller may have used before. Otherwise it returns noDoubt.
 func initialDoubt(r *http.Request) doubt {
 	for hop := r; hop.Response != nil; {
-		// If the Base transport has not set Response.Request, assume that the redirected request was a write.
+		// Step back to the request that was redirected. If the underlying RoundTripper has not recorded that request,
+		// assume that it was a write.
 		if hop = hop.Response.Request; hop == nil || isWrite(hop) {
 			return doubtRedirect
 		}
@@ -29,13 +32,13 @@ func initialDoubt(r *http.Request) doubt {
 	return noDoubt
 }
 
-// hasKey reports whether a header has an idempotency key. The service also takes an empty string in quotes for no key.
+// hasKey reports whether h has an idempotency key. Like the service, it treats a quoted empty string as no key.
 func hasKey(h http.Header) bool {
 	key := strings.TrimSpace(h.Get(keyHeader))
 	return key != "" && !strings.HasPrefix(key, `""`)
 }
 
-// doubt returns why the call may have changed something.
+// doubt returns the reason why a write may have been applied even if this call fails, or noDoubt if there is none.
 func (c *call) doubt() doubt {
 	if c.maybeApplied {
 		return doubtAttempt
@@ -53,7 +56,8 @@ func (c *call) misleads(o outcome) bool {
 		return true
 	case o.refusal.Changed == "maybe" || o.refusal.Changed == "yes":
 		return false
-	case !c.write: // the write was answered with a redirect, and only this read has failed
+	// This request is a read that follows the redirect of a write. Its failure does not mean that the write has failed.
+	case !c.write:
 		return true
 	}
 	return o.afterDoubt && !o.isStoredResult()
@@ -65,7 +69,9 @@ func (o *outcome) isStoredResult() bool {
 	switch o.response.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests,
 		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return false // gateways and middleware send these statuses with a similar body, without asking the group
+		// Gateways and middleware also send 401, 403, 429 and 502 to 504 with a JSON error, so the error may not come
+		// from the Raft group.
+		return false
 	}
 	return o.refusal.Error != ""
 }

@@ -22,19 +22,22 @@ var ErrCursor = errors.New("the feed can't continue from this cursor")
 
 // Event is an event of a feed. Its fields are those of typed.Event.
 type Event[T any] struct {
-	// Cursor is the place just after the event.
+	// Cursor is the position in the feed just after this event. Pass it to [Follow] to resume from there.
 	Cursor string    `json:"cursor"`
 	Time   time.Time `json:"time"`
 	Key    string    `json:"key"`
 	Value  T         `json:"value"`
-	// History changes when the group is restored or created again. It is empty from a service of release 7.
+	// History is an ID that changes whenever the group is restored from a backup or created again. It is empty if the
+	// service runs release 7 of this library.
 	History string `json:"history,omitempty"`
 }
 
 const (
-	// streamSilence is how long a stream may be silent. A member sends its cursor every three election timeouts.
+	// streamSilence is how long the client waits for data on an event stream before it reconnects. A healthy member
+	// sends a keep-alive every three election timeouts.
 	streamSilence = 30 * time.Second
-	// maxEventBytes bounds the memory for one event. It is far above what a command can append.
+	// maxEventBytes limits the memory used to read one event. It is far larger than any event that a command can
+	// produce.
 	maxEventBytes = 256 << 20
 )
 
@@ -48,16 +51,16 @@ const (
 //		...
 //	}
 //
-// When a stream fails or falls silent, Follow continues where it was, on another member if c has a [Transport]. It
-// outlasts an outage of any length.
+// If a stream fails or stops sending, Follow reconnects and resumes at the same position, on another member if c has a
+// [Transport]. It keeps retrying however long an outage lasts.
 //
-// The service may add fields to its values, and leave fields out. But a value does not fit T if one of its objects, at
-// any depth, both has a field that its struct lacks and lacks a field that the struct has, as after a renaming. A field
-// that T tags with omitempty or omitzero, or embeds by a pointer, may always be missing, so its renaming goes unnoticed.
-// A type with an UnmarshalJSON method is not checked.
+// The service may add fields to its values, or omit fields. But if one JSON object, at any depth, has both an unknown
+// field and a missing field, Follow assumes that a field was renamed, and fails. Fields that T tags with omitempty or
+// omitzero, or embeds through a pointer, never count as missing, so their renaming goes unnoticed. Types with an
+// UnmarshalJSON method are not checked.
 //
-// An error is the last element. It is [ErrCursor], the end of ctx, or a failure that a retry would meet again, such as
-// a 404 or a value that does not fit T. The event beside the error has only the Cursor from which to follow again.
+// An error ends the iteration. It is [ErrCursor], the cancellation of ctx, or a permanent failure, such as a 404 or a
+// value that does not fit T. The event yielded with the error contains only the Cursor from which to resume.
 func Follow[T any](ctx context.Context, c *http.Client, url, cursor string) iter.Seq2[Event[T], error] {
 	return func(yield func(Event[T], error) bool) {
 		f := &follower{client: c, url: url, cursor: cursor}
@@ -94,7 +97,7 @@ var errLoopEnded = errors.New("the caller has left its loop")
 type follower struct {
 	client *http.Client
 	url    string
-	// cursor is the place up to which the caller has got all events.
+	// cursor is the position in the feed at which to resume. The caller has received all events before it.
 	cursor string
 	// member is where the last stream came from, or nil.
 	member *url.URL
@@ -176,13 +179,15 @@ func (f *follower) open(ctx context.Context) (*http.Response, error) {
 	}
 	response, err := f.client.Do(r)
 	if err == nil {
-		if response.Request == nil { // a RoundTripper of the caller has left it out
+		// A custom RoundTripper may not set response.Request.
+		if response.Request == nil {
 			response.Request = r
 		}
 		f.member = response.Request.URL
 		return response, nil
 	}
-	// Do wraps each error in a *url.Error, which would pass for an error of the network.
+	// Unwrap the error before classifying it. http.Client.Do wraps every error in a *url.Error, which would always look
+	// like a network error.
 	permanent := isTLSMistake(err) || !isTransient(errors.Unwrap(err))
 	if failed, ok := errors.AsType[*failure](err); ok {
 		permanent = failed.permanent
@@ -213,7 +218,9 @@ func (f *follower) readEvents(stream io.Reader, handle handler) error {
 			continue
 		}
 		switch {
-		case kind == "error": // if the cause lasts, the next stream is refused with a status that says so
+		// Reconnect after an error event. If the error is permanent, the next request fails with an HTTP status that
+		// shows it.
+		case kind == "error":
 			return interruption{error: fmt.Errorf("the member has ended the stream: %.1000s", bytes.TrimSpace(data))}
 		case kind == "expired":
 			return ErrCursor
@@ -236,7 +243,8 @@ func (f *follower) readEvents(stream io.Reader, handle handler) error {
 	return interruption{error: errors.New("the member has closed the stream")}
 }
 
-// timedReader lets a timer run only during each Read, so that the time in the caller's loop does not count as silence.
+// timedReader runs the stream's idle timer only while a Read is in progress, so that the time the caller spends
+// handling events can't cause a timeout.
 type timedReader struct {
 	io.Reader
 	timer *time.Timer

@@ -33,11 +33,12 @@ type refusal struct {
 	Next    string `json:"next"`
 }
 
-// attemptUnapplied is a phrase in the "next" field of a failure. The service sends it for a write with a key if
-// "changed" is "maybe" only because of earlier attempts.
+// attemptUnapplied is a phrase that the client looks for in the service's error responses. It means that this attempt
+// was not applied, although an earlier attempt with the same idempotency key may have been.
 const attemptUnapplied = "this attempt has changed nothing"
 
-// judge returns the outcome of an attempt that has got a response, whose body begins with head.
+// judge classifies an HTTP response: whether a retry may succeed, and whether the attempt certainly had no effect. head
+// contains the first bytes of the response's body.
 func judge(response *http.Response, head []byte) outcome {
 	o := outcome{response: response}
 	if response.StatusCode < http.StatusBadRequest {
@@ -47,7 +48,9 @@ func judge(response *http.Response, head []byte) outcome {
 		o.refusal = refusal{}
 	}
 	if o.refusal.Error != "" && o.refusal.Changed == "" {
-		return o // the program's own error is stored under the key, so a retry would get it too
+		// Don't retry an application error. The group stores it under the idempotency key, so a retry would get the
+		// same error.
+		return o
 	}
 	o.retryAfter = parseRetryAfter(response.Header)
 	switch response.StatusCode {
@@ -63,7 +66,7 @@ func judge(response *http.Response, head []byte) outcome {
 	return o
 }
 
-// parseRetryAfter returns 0 if the header is missing or invalid.
+// parseRetryAfter returns the delay that the Retry-After header asks for, or 0 if the header is missing or invalid.
 func parseRetryAfter(h http.Header) time.Duration {
 	const longest = 365 * 24 * time.Hour
 	text := h.Get("Retry-After")

@@ -11,19 +11,20 @@ import (
 	"strings"
 )
 
-// renameChecker detects fields that the service sends under another name. Package json would leave such a field zero,
-// without an error. The map caches the fields of each struct type.
+// renameChecker detects JSON fields that the service has renamed, so that they no longer match the client's struct.
+// encoding/json would silently leave such a field zero. The checker is a map that caches the fields of each struct
+// type.
 type renameChecker map[reflect.Type][]jsonField
 
 // jsonField is a field of a struct, as package json sees it.
 type jsonField struct {
 	name string
 	typ  reflect.Type
-	// optional says that a service with the same type may leave the field out.
+	// optional is true if encoding/json may omit the field, for example because it is tagged omitempty.
 	optional bool
 }
 
-// checkEvent checks the value of an event that has been decoded into a t.
+// checkEvent looks for renamed fields by comparing the value in a JSON-encoded event with the Go type t.
 func (c renameChecker) checkEvent(t reflect.Type, data []byte) error {
 	var event struct{ Value any }
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -34,8 +35,8 @@ func (c renameChecker) checkEvent(t reflect.Type, data []byte) error {
 	return c.check(t, event.Value)
 }
 
-// check returns an error if an object in value has a field that its struct lacks, and also lacks a required field of
-// that struct.
+// check compares a decoded JSON value with the Go type t. It returns an error if any object has both an unknown field
+// and a missing required field, which suggests that a field was renamed.
 func (c renameChecker) check(t reflect.Type, value any) error {
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return nil
@@ -109,7 +110,8 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 			switch {
 			case tag == "-" || !f.IsExported() && !embedsStruct:
 			case embedsStruct && options[0] == "":
-				// The fields of an embedded pointer are optional, because they are omitted while the pointer is nil.
+				// Visit each embedded struct once. If it is embedded by pointer, mark its fields as optional, because
+				// JSON omits them when the pointer is nil.
 				if !seen[inner] {
 					seen[inner] = true
 					queue = append(queue, jsonField{typ: inner, optional: outer.optional || inner != f.Type})
