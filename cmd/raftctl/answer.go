@@ -41,11 +41,13 @@ func refusalOf(addr string, response *http.Response) *failure {
 		f.absent = code == http.StatusNotFound
 		f.local = f.absent || code == http.StatusServiceUnavailable || code == http.StatusForbidden
 	case code == http.StatusBadRequest && strings.HasPrefix(addr, "http://") &&
-		bytes.Contains(body, []byte("HTTPS")): // the responses of net/http and nginx mention HTTPS
+		// When plain HTTP is sent to a TLS port, both net/http and nginx answer with an error that mentions "HTTPS".
+		bytes.Contains(body, []byte("HTTPS")):
 		f.Text = addr + " is an HTTPS port"
 		f.Next = "use https://" + strings.TrimPrefix(addr, "http://") + ", and set " + caVariable +
 			" to the members' ca.crt"
-	case code/100 != 4: // a proxy may have forwarded the request before it failed
+	// Unless the status is 4xx, the outcome is unknown: a proxy may have forwarded the request before it failed.
+	case code/100 != 4:
 		f.Changed = "maybe"
 	}
 	if code == http.StatusUnauthorized {

@@ -25,7 +25,8 @@ type signer struct {
 	key   crypto.PrivateKey
 }
 
-// loadSigner reads an authority. The certificate in dir may supply the rest of its chain.
+// loadSigner reads a CA's key and certificate from the named file. It completes the CA's chain with the intermediates
+// in dir/tls.crt, if that file exists.
 func loadSigner(name, dir string) (*signer, error) {
 	const next = "use --authority with the file that raftctl cert authority has made, or one with " +
 		"the key and the chain of your own authority"
@@ -71,8 +72,9 @@ func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
 	return chain, key, err
 }
 
-// limit returns the time until which peers accept this signer's certificates, if the peers trust the given roots. It
-// verifies a trial certificate that is valid for 1,000 years, so the result is the expiry of an authority in the chain.
+// limit returns the time until which peers that trust the given roots accept this CA's certificates. To find that time,
+// it issues and verifies a throwaway certificate that is valid for 1,000 years, so that a CA in the chain expires
+// first.
 func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	trial, _, err := s.issue(n, time.Now().AddDate(1000, 0, 0))
 	if err != nil {
@@ -85,8 +87,8 @@ func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	return certs.Limit(paths).NotAfter, nil
 }
 
-// trustedIn returns the authorities in dir/ca.crt, and whether the signer chains to one of them. There are several
-// during a rotation.
+// trustedIn returns the CA certificates in dir/ca.crt, and whether the signer chains to one of them. The file has
+// several certificates while the CA is being rotated.
 func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool, err error) {
 	roots, err = certificatesIn(filepath.Join(dir, "ca.crt"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -99,8 +101,9 @@ func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool
 	return roots, !errors.Is(err, certs.ErrUntrusted), nil
 }
 
-// certify writes a new certificate and its key. It also writes ca.crt, unless that file already trusts the authority.
-// The certificate expires no later than its authorities. Nothing is written if peers would refuse the certificate.
+// certify issues a certificate, and writes it and its key to dir. It also writes ca.crt, unless the signing CA already
+// chains to a root in that file. The certificate expires no later than the CAs in its chain. Nothing is written if
+// peers would reject it.
 func certify(dir, authority string, n names, end time.Time) error {
 	s, err := loadSigner(authority, dir)
 	if err != nil {

@@ -13,11 +13,13 @@ import (
 // change is a membership change. It maps each parameter of POST /members to its peers.
 type change map[string][]raft.Peer
 
-// parseChange parses the command-line arguments for each parameter.
+// parseChange builds a membership change from the user's arguments, which are keyed by operation, such as "add" or
+// "remove".
 func parseChange(typed url.Values) (c change, err error) {
 	c = change{}
 	for parameter, args := range typed {
-		if !takesAddress(parameter) && parameter != "witness" { // a witness is given as ID=HOST:PORT too
+		// Some operations take only member IDs. The others, including "witness", take ID=HOST:PORT.
+		if !takesAddress(parameter) && parameter != "witness" {
 			for _, id := range items(args...) {
 				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
 			}
@@ -46,7 +48,7 @@ func (c change) form() url.Values {
 	return form
 }
 
-// roleAfter is the role that a parameter gives its peers.
+// roleAfter maps a membership operation to the role that its peers have afterwards.
 var roleAfter = map[string]string{
 	"add": "voter", "promote": "voter", "learner": "learner", "demote": "learner", "remove": "",
 }

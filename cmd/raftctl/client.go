@@ -32,29 +32,39 @@ const (
 	// member's wait for a leader.
 	answerTime = 10 * time.Second
 
-	idleConnections = 16 // per process, because a backup of many groups sends concurrent requests
+	// idleConnections is how many idle connections are kept to each server. A backup of many groups needs several,
+	// because it sends concurrent requests.
+	idleConnections = 16
 )
 
 // client sends requests to the members of one group.
 type client struct {
-	addrs    []string                 // stripped of credentials, so that no message shows them
-	users    map[string]*url.Userinfo // by address
-	group    string                   // empty to address a whole Host, or a member that runs a single group
-	named    *namedGroup              // nil unless the group belongs to a cluster
-	header   string
-	ca       string // the file of the authorities for HTTPS
+	addrs []string                 // stripped of credentials, so that no message shows them
+	users map[string]*url.Userinfo // by address
+	// group selects one group in a process that runs many. It is empty if requests are for the whole process, or if the
+	// process runs only one group.
+	group string
+	// named has the cluster and the name under which the group appears in backups. It is nil unless package cluster
+	// manages the group.
+	named  *namedGroup
+	header string
+	// ca is the path of the file with the CA certificates to trust for HTTPS.
+	ca       string
 	timeout  time.Duration
 	deadline time.Time // when the timeout ends
 	http     *http.Client
-	// guide is the most up-to-date status so far. Its labels give the URLs of the other members, so raftctl top keeps
-	// working even if none of the addresses on the command line answers any more.
+	// guide is the most up-to-date status received from any member. It lists the admin URLs that the members advertise,
+	// so "raftctl top" keeps working even if all addresses on the command line stop answering.
 	guide *replica
 
-	diverged bool // a backup may come from a member whose state has diverged
-	hold     bool // restored groups are held: they run no alarms or deliveries
+	// diverged is the --diverged flag. It allows taking a backup from a member whose state differs from the majority's.
+	diverged bool
+	// hold is the --hold flag. With it, a restored group fires no timers and delivers no events until "raftctl
+	// release".
+	hold bool
 }
 
-// allGroups is the annotation of a command that has no use for --group.
+// allGroups is the cobra annotation for commands that should not get a --group flag.
 const allGroups = "all-groups"
 
 func (c *client) flags(cmd *cobra.Command) {
@@ -84,7 +94,7 @@ func (c *client) connect() error {
 	if err := raft.GroupID(c.group).Validate(); c.group != "" && err != nil {
 		return failed(err, "correct --group")
 	}
-	// GNU base64 breaks its output into lines.
+	// Remove line breaks from the header. Users may encode credentials with GNU base64, which wraps its output.
 	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
 		cmp.Or(c.header, os.Getenv(headerVariable)))
 	if c.header != "" && !headerForm.MatchString(c.header) {
@@ -102,7 +112,7 @@ func (c *client) connect() error {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: certs.Pool(authorities)}
 	}
-	// Package http would follow a redirect with a GET, which succeeds and changes nothing.
+	// Don't follow redirects. net/http would turn a POST into a GET, which would succeed without making the change.
 	c.http = &http.Client{Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return nil

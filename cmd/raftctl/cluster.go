@@ -16,13 +16,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// lookTime is the timeout for a request that makes a cluster process ask all others.
+// lookTime is the timeout for requests that a process can answer only after querying all other processes of the
+// cluster.
 const lookTime = 30 * time.Second
 
 // clusterClient talks to a whole cluster through one of its processes.
 type clusterClient struct {
-	*client // without a group, and with one address
-	id      string
+	// The embedded client has the address of one process, and selects no group.
+	*client
+	id string
 }
 
 // findCluster returns a client for the cluster at the first address that answers. It returns nil if that address does
@@ -67,7 +69,8 @@ func isCluster(addr string, s *adminjson.HostStatus) bool {
 	return s.Clustered && !strings.HasPrefix(path.Base(addr), "~")
 }
 
-// needCluster is [client.findCluster] for the commands that only a cluster has.
+// needCluster returns a client for the cluster at c's addresses. Unlike [client.findCluster], it returns an error if it
+// finds no cluster.
 func (c *client) needCluster(ctx context.Context) (*clusterClient, error) {
 	switch found, silent := c.askForCluster(ctx); {
 	case silent != nil:
@@ -90,7 +93,8 @@ func (c *client) forPaths(addr string, paths ...string) *client {
 	return one
 }
 
-// directories returns a client for the members of the directory group at the cluster's addresses.
+// directories returns a client that uses c's addresses to reach the directory group, which stores the cluster's catalog
+// of groups.
 func (c *client) directories() *client {
 	all := c.forPaths("")
 	for _, addr := range c.addrs {
@@ -100,14 +104,15 @@ func (c *client) directories() *client {
 	return all
 }
 
-// clusterOfDirectory returns the cluster's base address if r is a replica of the directory group.
+// clusterOfDirectory derives the cluster's admin URL from the URL of r. ok is false unless r is a replica of the
+// directory group, which stores the cluster's catalog.
 func clusterOfDirectory(r *replica) (addr string, ok bool) {
 	addr, ok = strings.CutSuffix(r.host.addr, "/directory")
 	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == clusterdir.GroupID
 }
 
-// awaitsBootstrap reports whether all directory group members that answer are waiting for a bootstrap. It polls for up
-// to answerTime, because a member that has just started does not know yet.
+// awaitsBootstrap reports whether all members that answer are waiting to be bootstrapped. It polls for up to
+// answerTime, because a member that has just started does not know yet.
 func (c *client) awaitsBootstrap(ctx context.Context) (bool, error) {
 	for end := time.Now().Add(answerTime); ; {
 		v, err := c.look(ctx)
@@ -178,7 +183,7 @@ func (c *clusterClient) groups(
 	}
 }
 
-// postChange posts a change to the route below /cluster/ that is named by what.
+// postChange sends a POST request to "/cluster/" + what, and checks that the response confirms the change.
 func (c *clusterClient) postChange(ctx context.Context, what string, parameters url.Values) error {
 	_, _, err := call(ctx, c.client,
 		request{path: "/cluster/" + what, parameters: parameters, host: true},
@@ -193,7 +198,8 @@ func (c *clusterClient) create(ctx context.Context, name string) (adminjson.Clus
 	return g, err
 }
 
-// resolvesGroup is the annotation of a command that calls [client.resolveGroup] itself.
+// resolvesGroup is the cobra annotation for commands that call [client.resolveGroup] themselves. For other commands,
+// the --group flag is resolved before they run.
 const resolvesGroup = "resolves-group"
 
 // prepare connects the client for a command.
@@ -204,8 +210,8 @@ func (c *client) prepare(cmd *cobra.Command) error {
 	return c.resolveGroup(cmd.Context())
 }
 
-// resolveGroup points the client at the replicas of --group, if that is the name of a cluster's group. Later requests
-// treat those replicas like plain Hosts.
+// resolveGroup looks up the name given with --group in the cluster, and points the client at that group's replicas. It
+// does nothing if the addresses don't belong to a cluster.
 func (c *client) resolveGroup(ctx context.Context) error {
 	if c.group == "" {
 		return nil

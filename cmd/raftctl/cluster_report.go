@@ -16,10 +16,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// clusterReport shows a cluster.
+// clusterReport is the output of "raftctl members" for a cluster.
 type clusterReport struct{ adminjson.Cluster }
 
-// survey returns the cluster's verdict. It polls for up to confirmTime while the only problems are unconfirmed members.
+// survey fetches the cluster's health report. If the only problem is that some members have not yet been seen working,
+// as just after an election, it polls for up to confirmTime.
 func (c *clusterClient) survey(ctx context.Context) (clusterReport, error) {
 	isFault := func(f adminjson.HostFinding) bool { return f.Kind != health.Unconfirmed }
 	for end := time.Now().Add(confirmTime); ; {
@@ -41,7 +42,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// check implements --check. It returns an error unless the cluster is healthy, with the given number of spare voters.
+// check implements --check. It returns an error unless the cluster is healthy, and every group can tolerate the given
+// number of voter failures.
 func (r clusterReport) check(spare uint) error {
 	switch {
 	case !r.Health.OK:
@@ -54,7 +56,7 @@ func (r clusterReport) check(spare uint) error {
 	return nil
 }
 
-// String returns a table of the processes, the moves, and what is wrong.
+// String formats a table of the cluster's processes, followed by the replica moves in progress and any problems.
 func (r clusterReport) String() string {
 	var b strings.Builder
 	total, states := 0, ""

@@ -18,21 +18,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A working group is restored in place. Any other group is staged: the cluster bootstraps a hidden group, which takes
-// over the name once it has the data.
+// There are two ways to restore a group in a cluster. If the group exists and is available, the backup is restored into
+// it. Otherwise the backup goes into a new, hidden group, called a staged group, which takes over the name once it has
+// the data.
 
 // maxPadding is how many entries a backup may be ahead of an existing group, and still be restored into that group.
 // Such a restore pads the group's log up to the backup's index.
 const maxPadding = 10_000
 
-// clusterRestore is one run of the command restore in a cluster.
+// clusterRestore is the state of one "raftctl restore" command against a cluster.
 type clusterRestore struct {
 	*clusterClient
 	names      map[raft.GroupID]string           // maps names in the backup to names in the cluster
 	existing   map[string]adminjson.ClusterGroup // by name
 	unfinished map[string]bool                   // the names whose restore is unfinished
-	stages     bool                              // see [adminjson.ClusterGroups]
-	// directoryHasQuorum is false if the list of groups may be stale, so that unfinished may be incomplete.
+	// stages is true if all processes support restoring into a new, hidden group that then takes over the name.
+	stages bool
+	// directoryHasQuorum is true if the Raft group that stores the cluster's catalog had a quorum when it listed the
+	// groups. If not, the list may be stale, and may miss unfinished restores.
 	directoryHasQuorum bool
 }
 
@@ -116,7 +119,9 @@ func (r *clusterRestore) match(
 	case b.archive == nil:
 		if b.Cluster == r.id && flags.from == "" && b.Group != source {
 			if g, err := r.lookup(ctx, group); err == nil && g.Group == b.Group {
-				sources[0] = g.Group // a backup taken without raftctl has the group's ID
+				// Accept the group's internal ID in place of its name. A backup that was taken without raftctl records
+				// that ID.
+				sources[0] = g.Group
 			}
 		}
 		if b.Cluster != fromCluster || b.Group != sources[0] {
@@ -136,8 +141,8 @@ func (r *clusterRestore) match(
 	return err
 }
 
-// look fetches the list of groups. founded is true if the cluster was just bootstrapped. look then waits until the
-// directory group's format version supports staged groups.
+// look fetches the cluster's list of groups. Set founded if the cluster was just bootstrapped. A new cluster can't
+// restore into hidden (staged) groups until it has raised its format version, so look then waits for that.
 func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	list, err := r.groups(ctx, url.Values{})
 	for end := time.Now().Add(answerTime); founded && err == nil && !list.Stages &&
@@ -167,7 +172,8 @@ func (r *clusterRestore) absent() []string {
 		func(name string) bool { return r.existing[name].Name != "" })
 }
 
-// reserve prevents clients from creating empty groups under these names, even if the command is interrupted.
+// reserve reserves the names of groups that are about to be restored, so that clients can't create empty groups under
+// them. The reservation remains even if raftctl is interrupted.
 func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, clusterdir.MaxStaged) {
 		if err := r.postChange(ctx, "reserve", url.Values{"name": some}); err != nil {
@@ -211,7 +217,7 @@ func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 	return f
 }
 
-// confirm checks that the name of a restored group now resolves to the staged group g.
+// confirm checks that g, the new group that received the backup, has taken over the name that is being restored.
 func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) error {
 	now, err := r.lookup(ctx, g.Name)
 	if err == nil && now.Group != g.Group {
@@ -220,8 +226,9 @@ func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) 
 	return err
 }
 
-// target returns the group into which a backup that ends at the index last is restored. It stages a new group if the
-// cluster supports that, and the existing group can't be restored in place.
+// target returns the group that should receive a backup, given the backup's last index. It prefers the existing group
+// of that name. If that group can't be used, it creates a hidden replacement, provided that the cluster supports this,
+// and sets staged to true.
 func (r *clusterRestore) target(
 	ctx context.Context, name string, last raft.Index,
 ) (g adminjson.ClusterGroup, staged bool, err error) {
@@ -230,13 +237,16 @@ func (r *clusterRestore) target(
 		return g, false, err
 	}
 	old, exists := r.existing[name]
-	// Don't restore in place during an unfinished restore, whose staged group may still replace this group.
+	// Restore into the existing group if possible. That is unsafe while an earlier restore is unfinished, because the
+	// group created by that restore may still replace the existing group.
 	if exists && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
-		if g, err = r.lookup(ctx, name); !isAbsent(err) { // its replicas may have moved since the listing
+		// Look the group up again, because its replicas may have moved since the groups were listed.
+		if g, err = r.lookup(ctx, name); !isAbsent(err) {
 			return g, false, err
 		}
 	}
-	// The new group's log starts after the backup's last index, and after the old group's last known applied index.
+	// Start the replacement group's log above both the backup's last index and the old group's last known applied
+	// index.
 	index := fmt.Sprint(uint64(max(last, old.Applied)))
 	g, _, err = call(ctx, r.client, request{
 		path: "/cluster/stage", parameters: url.Values{"name": {name}, "index": {index}}, host: true,
@@ -244,7 +254,7 @@ func (r *clusterRestore) target(
 	return g, true, err
 }
 
-// works reports whether a group could carry out a restore.
+// works reports whether g is available and not stalled, so that a backup can be restored into it.
 func works(g adminjson.ClusterGroup) bool {
 	return g.State != health.Unavailable && !hasProblem(g, health.Stalled)
 }

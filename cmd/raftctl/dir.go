@@ -54,7 +54,8 @@ type directory struct {
 	Members   string         `json:"members"`
 	Snapshots []snapshotInfo `json:"snapshots"`
 	Damage    []damage       `json:"damage"`
-	Notes     []string       `json:"notes,omitempty"` // what the member will log when it starts
+	// Notes are the warnings that the member will log when it starts on this directory.
+	Notes []string `json:"notes,omitempty"`
 
 	report *datadir.Report
 }
@@ -96,7 +97,8 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
 	for _, s := range r.Snapshots {
-		if !d.Witness { // a witness's snapshots contain only metadata
+		// Don't list a witness's snapshots, because they contain only metadata.
+		if !d.Witness {
 			d.Snapshots = append(d.Snapshots, snapshotInfo{position(s.Last), s.Bytes, s.Files})
 		}
 	}
@@ -128,7 +130,8 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			costs += ", but raftctl dir export gets the state up to entry " +
 				raft.LogID(d.Snapshots[0].Last).String()
 		}
-		what, _, _ := strings.Cut(err.Error(), ". Keep the directory") // startEmpty replaces the advice in the error
+		// Strip the advice from the end of the error message, because raftctl prints its own advice.
+		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
 		d.Damage = append(d.Damage, damage{what, costs, startEmpty})
 	}
 	if err := r.CoveredError; err != nil {
@@ -222,7 +225,9 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
 		RunE: action(func(_ context.Context, dirs []string) error {
 			var list []fmt.Stringer
-			var damaged error // sets the exit code; the output has the details
+			// damaged is set if any directory is damaged. It only determines the exit code, since the report has the
+			// details.
+			var damaged error
 			var text []string
 			for _, dir := range dirs {
 				d, found, err := t.inspectAny(dir, all)

@@ -44,7 +44,8 @@ func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, res
 	err = d.Entries(index+1, d.Last.Index, func(e *raft.Entry) error {
 		switch e.Kind {
 		case raft.EntryCommand:
-			commands += min(len(e.Data), 1) // a barrier has no data
+			// Count only entries with data. An empty entry is a no-op barrier, not an application command.
+			commands += min(len(e.Data), 1)
 		case raft.EntrySession:
 			if s, err := message.DecodeSession(e.Data); err != nil || s.Op == message.SessionCommand {
 				commands++

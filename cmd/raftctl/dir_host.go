@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hostDirectory is what is known about the directory of a Host.
+// hostDirectory is the result of inspecting the data directory of a node.Host, which stores many groups.
 type hostDirectory struct {
 	Dir       string       `json:"dir"`
 	Cluster   string       `json:"cluster,omitempty"`
@@ -19,8 +19,10 @@ type hostDirectory struct {
 	LogBytes  int64        `json:"log_bytes"`
 	LiveBytes int64        `json:"live_bytes"`
 	Groups    []*directory `json:"groups"`
-	Damage    []damage     `json:"damage"` // the damage to the shared log or, if that is intact, to the groups
-	Notes     []string     `json:"notes,omitempty"`
+	// Damage describes the corruption of the log that all groups share. If that log is intact, it lists the damage to
+	// individual groups instead.
+	Damage []damage `json:"damage"`
+	Notes  []string `json:"notes,omitempty"`
 }
 
 // inspectHost reads the directory of a Host: all groups, or only one.
@@ -95,7 +97,7 @@ func (t *tool) noSuchGroup(dir string) error {
 		"correct --group; raftctl dir status lists the groups")
 }
 
-// inspectAny reads either kind of directory.
+// inspectAny inspects a data directory, which may belong to a single member or to a node.Host with many groups.
 func (t *tool) inspectAny(dir string, all bool) (fmt.Stringer, []damage, error) {
 	if t.group == "" && datadir.IsHost(dir) {
 		h, err := inspectHost(dir, "", all)

@@ -18,17 +18,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// line is the JSON of a record: one object a line.
+// line is one line in the output of "raftctl dir log --json". It describes one record of the log.
 type line struct {
-	File   string       `json:"file"`
-	Offset int64        `json:"offset"`
-	Group  raft.GroupID `json:"group,omitempty"` // in the log of a Host
-	Kind   string       `json:"kind"`
-	Term   raft.Term    `json:"term,omitempty"`
-	Index  raft.Index   `json:"index,omitempty"`
-	Time   time.Time    `json:"time,omitzero"`
-	Data   []byte       `json:"data,omitempty"`
-	Text   string       `json:"text"`
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	// Group is set only if the log is shared by several groups.
+	Group raft.GroupID `json:"group,omitempty"`
+	Kind  string       `json:"kind"`
+	Term  raft.Term    `json:"term,omitempty"`
+	Index raft.Index   `json:"index,omitempty"`
+	Time  time.Time    `json:"time,omitzero"`
+	Data  []byte       `json:"data,omitempty"`
+	Text  string       `json:"text"`
 }
 
 func (t *tool) logCommand() *cobra.Command {
@@ -94,7 +95,7 @@ func (t *tool) printRecord(r *logmanager.Record, shared bool) error {
 	return err
 }
 
-// explain says what a record does.
+// explain returns a human-readable description of a log record.
 func explain(r *logmanager.Record) string {
 	switch r.Kind {
 	case logmanager.RecordEntry:

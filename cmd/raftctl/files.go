@@ -19,7 +19,8 @@ func newFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 	return replaceFile(name, write)
 }
 
-// incomplete wraps the error of a write whose partial output is kept, in a file with incompleteSuffix.
+// incomplete marks an error after which the partly written file should be kept. The file's name gets the suffix
+// ".incomplete".
 type incomplete struct{ error }
 
 // Unwrap is for [errors.As].

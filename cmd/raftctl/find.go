@@ -14,12 +14,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// findOthers asks the members whose addresses were not given, at the URLs in their labels, and adds their answers to a
-// detailed view. A failure is only a note, not a problem: this machine may not reach every member, and the leader
-// reports which are down.
+// findOthers queries the members whose addresses the user did not give, at the admin URLs that they advertise, and adds
+// their statuses to v. A failed query does not count as a health problem: this machine may be unable to reach some
+// members, and the leader reports which are really down.
 func (c *client) findOthers(ctx context.Context, v *view) {
 	tried := map[raft.PeerID]bool{}
-	// A member that is found may know of more members. The leader knows of all.
+	// Repeat the search a few times, because a newly found member, such as the leader, may know of further members.
 	for range 3 {
 		if len(v.hosts) > 0 {
 			v.merge()
@@ -46,14 +46,15 @@ func (c *client) findOthers(ctx context.Context, v *view) {
 	}
 }
 
-// finder returns a client for the members that c.guide lists, and that were not asked or tried yet. It also returns
-// their IDs, by address.
+// finder returns a client for the known members that have not been contacted yet, and a map from their URLs to their
+// IDs.
 func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[string]raft.PeerID) {
 	guide, ids := c.guide, map[string]raft.PeerID{}
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
 	if base, ok := clusterOfDirectory(guide); ok {
-		// The URLs in the directory group's labels address whole processes, so build the members' URLs instead.
+		// This is the group that stores the cluster's catalog. Its members advertise the URLs of their whole processes,
+		// so build each member's own URL from its ID instead.
 		for _, id := range guide.members() {
 			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
 				tried[id], finder.addrs = true, append(finder.addrs, addr)
@@ -80,11 +81,11 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	return finder, ids
 }
 
-// mayFollow returns an error if raftctl must not follow the URL in a member's label. from is the URL at which raftctl
-// has read the label.
+// mayFollow returns an error if it is unsafe to contact the admin URL that a member advertises. label is that URL, and
+// from is the URL at which raftctl learned of it.
 //
-// A member writes its own labels, so the URL must have the same host as the member's Raft address. Except on loopback,
-// no secret is sent to the URL in plain text, even if the operator chose plain HTTP for the first address.
+// A member could advertise any URL, so the host must match the member's Raft address. Except on loopback, credentials
+// are never sent to an advertised URL in plain text, even if the operator's own address uses plain HTTP.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
@@ -109,9 +110,9 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	return nil
 }
 
-// ignoreStaleAddrs stops treating the addresses that did not answer as problems, and only notes them. It does so if all
-// members have answered, and some were found through labels. The silent addresses are then left over from replaced
-// machines.
+// ignoreStaleAddrs downgrades unreachable addresses from problems to notes if they must be out of date, as after a
+// machine was replaced. That is the case if every member has answered, and at least one did so at a URL that raftctl
+// discovered itself.
 func (v *view) ignoreStaleAddrs() {
 	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.hosts, func(h *host) bool { return h.found }) {
 		return
@@ -127,7 +128,8 @@ func (v *view) note(format string, args ...any) {
 	slices.Sort(v.notes)
 }
 
-// others returns a client for the members that labels lead to. It may have no addresses.
+// others returns a client for the members that the user did not list, but that answer at their advertised admin URLs.
+// The client may have no addresses.
 func (c *client) others(ctx context.Context) *client {
 	v, _ := c.look(ctx)
 	others := c.forGroup(raft.GroupID(c.group), nil)

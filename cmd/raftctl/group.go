@@ -8,15 +8,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hostedGroup is a group as all its processes see it.
+// hostedGroup combines the reports of all replicas of one group.
 type hostedGroup struct {
-	replica // a copy of best, with the state and the problems of the whole group
+	// The embedded replica is a copy of the most up-to-date replica's report. Its state and problems are replaced by
+	// those of the whole group.
+	replica
 
-	replicas []*replica // in the order of the addresses
-	// own is the largest set of replicas that belong to the same group. The others have another name, life ID or
-	// origin, so their terms and indexes are not comparable.
-	own  []*replica
-	best *replica // the most up-to-date replica in own
+	// replicas has each replica's report, in the order of the addresses that raftctl queried.
+	replicas []*replica
+	// own is the largest set of replicas that really belong to the same group. Any other replica has a different group
+	// name or comes from a separate bootstrap or import, so its terms and indexes are not comparable.
+	own []*replica
+	// best is the most up-to-date of the replicas that really belong to this group.
+	best *replica
 }
 
 func newHostedGroup(replicas []*replica) *hostedGroup {
@@ -37,7 +41,8 @@ func newHostedGroup(replicas []*replica) *hostedGroup {
 	return g
 }
 
-// identity distinguishes groups, even of the same name. life and origin are empty if they are unknown.
+// identity distinguishes groups, even if they have the same name. life is a random ID that the group's first leader
+// chose, and origin is a checksum of the initial peers. Each is empty if unknown.
 type identity struct {
 	name         raft.GroupID
 	life, origin string
@@ -77,13 +82,14 @@ func (g *hostedGroup) of(id raft.PeerID) *replica {
 	return nil
 }
 
-// split reports whether the group was bootstrapped twice, or has leaders that don't know each other.
+// split reports whether the replicas have split into independent groups: either the group was bootstrapped twice, or it
+// has two leaders, and one is not in the other's configuration.
 func (g *hostedGroup) split() bool {
 	return len(g.own) < len(g.replicas) || len(g.competingLeaders()) > 0
 }
 
-// competingLeaders returns a finding for each leader whose configuration lacks another leader. That happens after a
-// forced recovery of a group whose majority was not really lost.
+// competingLeaders detects split brain. It reports each pair of leaders in which one is missing from the other's
+// configuration. That happens if an operator forces a recovery while the majority is in fact still alive.
 func (g *hostedGroup) competingLeaders() (list []finding) {
 	for _, a := range g.own {
 		for _, b := range g.own {

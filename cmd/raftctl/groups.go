@@ -39,15 +39,16 @@ func (f *groupFilter) passes(g *hostedGroup) bool {
 
 // groupList is the result of raftctl groups.
 type groupList struct {
-	Groups []listedGroup     `json:"groups"`
-	Total  int               `json:"total"` // without the filters
+	Groups []listedGroup `json:"groups"`
+	// Total is the number of groups before any filter is applied.
+	Total  int               `json:"total"`
 	Silent map[string]string `json:"silent"`
 
 	noAnswers []string
 }
 
-// listedGroup is the row of a whole group in raftctl groups. Unlike a Host's row, it has no role. It redeclares four
-// fields of GroupRow, so that the JSON includes them even if they are zero.
+// listedGroup is one row in the output of "raftctl groups". It describes a whole group rather than one replica, so its
+// Role is empty. It redeclares four fields of GroupRow, so that the JSON includes them even if they are zero.
 type listedGroup struct {
 	adminjson.GroupRow
 	Term    raft.Term     `json:"term"`

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errHost is the result of asking a Host as if it were one member.
+// errHost is returned when a command needs a single group, but the process runs many groups and --group is not set.
 var errHost = failed(errors.New("these processes run many groups"),
 	"name one with --group; raftctl groups lists them")
 
@@ -23,8 +23,8 @@ func isAbsent(err error) bool {
 	return ok && f.absent
 }
 
-// unanswered returns the error for a request that no member has answered. If silent is nil, all addresses are Hosts
-// without the group.
+// unanswered returns the error for a request that reached no member of the group. The argument has the errors of the
+// unreachable addresses. It is nil if every process answered, but none has the group.
 func (c *client) unanswered(silent error) error {
 	if silent != nil {
 		return noAnswer(silent)
@@ -46,7 +46,9 @@ func isHost(status []byte) bool {
 }
 
 const (
-	pageGroups    = "2000"  // a page of this size fits in maxAnswerBytes, even with problems
+	// pageGroups is the page size for listing groups. A page fits in maxAnswerBytes even if its groups report health
+	// problems.
+	pageGroups    = "2000"
 	maxHostGroups = 1 << 20 // more groups than any Host runs
 )
 
@@ -81,7 +83,9 @@ func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isCluster(addr, &s) { // treating it as a Host would back up only some groups
+	// Reject a cluster's address. If raftctl treated it as a standalone process, a backup would miss the groups on the
+	// other processes.
+	if isCluster(addr, &s) {
 		return nil, failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
 			addr), "name only addresses of that cluster, and repeat the command")
 	}

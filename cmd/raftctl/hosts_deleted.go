@@ -26,8 +26,8 @@ func (c *client) reports(ctx context.Context, v *view) balance.Cluster {
 	return all
 }
 
-// dropDeleted removes the replicas of deleted groups from a view, and returns the IDs of those groups. The function
-// gone reports whether one of the remaining groups has been deleted since.
+// dropDeleted removes the replicas of deleted groups from v, and returns the IDs of those groups. It also returns a
+// function with which the caller can check later whether one of the remaining groups has been deleted in the meantime.
 func (c *client) dropDeleted(
 	ctx context.Context, v *view,
 ) (dropped []raft.GroupID, gone func(raft.GroupID) bool) {
@@ -53,7 +53,8 @@ func (c *client) dropDeleted(
 	}
 }
 
-// life returns the life ID of the group, or 0 if it has none.
+// life returns the random ID that distinguishes this group from others bootstrapped under the same name, or 0 if it has
+// none.
 func (g *hostedGroup) life() uint64 {
 	life, _ := strconv.ParseUint(g.Life, 16, 64)
 	return life

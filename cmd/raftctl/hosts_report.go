@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
-// hostsReport shows processes that run many groups.
+// hostsReport is the output of "raftctl members" for processes that run many groups.
 type hostsReport struct {
 	At       time.Time         `json:"time"`
 	Hosts    []*host           `json:"processes"`

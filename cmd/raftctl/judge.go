@@ -21,15 +21,17 @@ func found(id raft.PeerID, kind, format string, args ...any) finding {
 	return finding{Member: id, Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// evidence is what members must show to be confirmed as working. The zero value requires nothing.
+// evidence has the thresholds that a member must meet before raftctl considers it working. The zero value requires
+// nothing.
 type evidence struct {
-	// applied is the index in each group that a member which answers must have applied.
+	// applied is the minimum applied index for each group. It is checked for the members that answer raftctl directly.
 	applied map[raft.GroupID]raft.Index
-	// since is the time after which the leader must have heard a member that does not answer.
+	// since applies to members that raftctl has no answer from. Such a member counts as working only if the leader has
+	// heard from it after this time.
 	since time.Time
 }
 
-// judge sets the findings and the state of each group.
+// judge computes each group's health state, problems and warnings.
 func (v *view) judge(wanted evidence) {
 	for _, g := range v.groups {
 		said := func(r *replica) clusterhealth.Replica {
@@ -52,15 +54,16 @@ func (v *view) judge(wanted evidence) {
 		}
 		g.State, g.Problems, g.Warnings = all.Judge()
 		if !v.detailed && !g.leads() && len(g.Problems) == 0 {
-			// All members were asked and none reports a problem, yet none answered as the leader.
+			// No member reports a problem, but none answered as the leader, so the group's health can't be confirmed.
 			g.Problems = []finding{found("", health.Unconfirmed, "no leader has answered: ask again")}
 			g.State = health.Worse(g.State, health.Unconfirmed)
 		}
 	}
 }
 
-// mismatchedReplicas returns a finding for each replica whose report contradicts the others. A view that is not
-// detailed lacks the replicas' origins, so there a second leader may belong to another group of the same name.
+// mismatchedReplicas reports each replica that belongs to a different group, or that competes with the leader. Unless v
+// has the replicas' full statuses, it reports any second leader, because it can't rule out a separate group of the same
+// name.
 func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	if v.detailed {
 		list = g.competingLeaders()
@@ -78,8 +81,9 @@ func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	return list
 }
 
-// absent returns the finding for a member that has not reported on its group. In a detailed view it returns the zero
-// finding, because the leader reports when it last heard each member.
+// absent returns the problem to report for a member that has sent no status for its group. When raftctl examines a
+// single group, absent returns the zero value, because the leader's status already shows when it last heard from each
+// member.
 func (v *view) absent(id raft.PeerID) finding {
 	switch {
 	case v.detailed:
@@ -92,7 +96,7 @@ func (v *view) absent(id raft.PeerID) finding {
 		"has not answered: see that it runs, and name its address")
 }
 
-// whyNoLeader counts the voters that answer, to explain why the group has no leader. It needs a detailed view.
+// whyNoLeader explains why the group has no leader, based on which voters have answered. g.status must not be nil.
 func (g *hostedGroup) whyNoLeader() string {
 	var count health.Headcount
 	var silent, mayLead, empty []raft.PeerID
@@ -130,7 +134,7 @@ func (g *hostedGroup) whyNoLeader() string {
 		"reach each other", count.Up, count.Voters)
 }
 
-// witnessHasLog reports whether a witness among the voters answers, and has seen a leader.
+// witnessHasLog reports whether the group's voting witness has answered, and has a non-empty log.
 func (g *hostedGroup) witnessHasLog() bool {
 	for _, m := range g.status.Members {
 		if r := g.of(m.ID); m.Witness && m.Role == "voter" && r != nil && r.status != nil {
@@ -140,14 +144,17 @@ func (g *hostedGroup) witnessHasLog() bool {
 	return false
 }
 
-// doubt returns a finding if a member has not shown the wanted evidence that it works, and otherwise the zero finding.
+// doubt returns a problem if a member can't be confirmed as working, because it has not applied enough entries or the
+// leader has not heard from it recently. Otherwise it returns the zero value.
 func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	switch r := g.of(id); {
-	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't tell the leader what they have applied
+	// Check the applied index in the member's own status, because some members don't report that index to the leader.
+	case r != nil && r.Applied < wanted.applied[g.Group]:
 		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
 			r.Applied, g.committed())
 	case r == nil && v.detailed && !slices.Contains(g.Unconfirmed, id):
-		// The member may have stopped a moment ago, and the leader takes seconds to report it as silent.
+		// Check when the leader last heard from the member. If the member has only just stopped, the leader will not
+		// report it as down for several seconds.
 		ago, err := time.ParseDuration(g.status.memberWith(id).LastHeard)
 		if err == nil && v.at.Add(-ago).Before(wanted.since) {
 			return found(id, health.Unconfirmed, "not heard by the leader for %v: see that it runs, and "+
@@ -157,7 +164,8 @@ func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	return finding{}
 }
 
-// waitingMayHelp reports whether all addresses answer, and the only problems are unconfirmed members.
+// waitingMayHelp reports whether polling again could clear all problems. That requires that every address answers, and
+// that nothing is wrong except that some members have not yet been seen working.
 func (v *view) waitingMayHelp() bool {
 	return len(v.silent) == 0 && !slices.ContainsFunc(v.groups, func(g *hostedGroup) bool {
 		return len(g.Problems) > 0 && g.Problems[0].Kind != health.Unconfirmed
@@ -203,8 +211,8 @@ func (v *view) tally(findings func(*hostedGroup) []finding) (lines []string) {
 	return lines
 }
 
-// weakest returns the fewest voters that a group has to spare, and a sentence that says so. The
-// sentence is empty if no leader has answered.
+// weakest returns how many voter failures the most fragile group can tolerate, and a sentence that tells the user so.
+// The sentence is empty if no leader has answered.
 func (v *view) weakest() (spare int, sentence string) {
 	var groups []raft.GroupID
 	for _, g := range v.groups {
@@ -239,7 +247,8 @@ func spareText(spare int) string {
 	return fmt.Sprintf("has %d voters to spare", spare)
 }
 
-// check implements --check. It returns an error unless all groups are healthy, with the given number of spare voters.
+// check implements --check. It returns an error unless every group is healthy, and can tolerate the given number of
+// voter failures.
 func (v *view) check(spare uint) error {
 	problems, details := len(v.problems()), "see the output"
 	if !v.detailed {

@@ -61,15 +61,16 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// tool is what the commands share.
+// tool has the output settings and the HTTP client that all subcommands share.
 type tool struct {
 	out, messages io.Writer
-	interactive   bool // messages is a terminal
-	json          bool
+	// interactive is true if progress and error messages go to a terminal.
+	interactive bool
+	json        bool
 	client
 }
 
-// run returns the exit code.
+// run executes raftctl with the given arguments, and returns the exit code.
 func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	t := &tool{out: out, messages: messages, interactive: isTerminal(messages)}
 	root := &cobra.Command{
@@ -110,13 +111,17 @@ const (
 
 // failure is an error as users see it. In JSON it is an [adminjson.Failure].
 type failure struct {
-	Text    string
-	Changed string // no, yes or maybe
+	Text string
+	// Changed says whether the failed command has changed anything: "no", "yes" or "maybe".
+	Changed string
 	Next    string
 	code    int
-	local   bool // the cause is specific to one address, so another may succeed
-	absent  bool // the process at that address does not have the group
-	partly  bool // Text says which part of the change was made
+	// local is true if the failure is specific to the address that was tried, so the request may succeed at another
+	// address.
+	local  bool
+	absent bool // the process at that address does not have the group
+	// partly is true if only a part of the change was made. The error's text says which part.
+	partly bool
 }
 
 // Error implements error.
@@ -124,7 +129,7 @@ func (f *failure) Error() string { return f.Text }
 
 func (f *failure) print(w io.Writer, asJSON bool) {
 	if asJSON {
-		// Strings can always be encoded.
+		// Marshal can't fail, because the struct contains only strings.
 		text, _ := json.Marshal(adminjson.Failure{Error: f.Text, Changed: f.Changed, Next: f.Next})
 		fmt.Fprintln(w, printable(string(text)))
 		return
@@ -142,7 +147,7 @@ func (f *failure) print(w io.Writer, asJSON bool) {
 	}
 }
 
-// failed returns an error after which nothing is changed.
+// failed returns the error for a command that has failed without changing anything. next tells the user what to do.
 func failed(err error, next string) error {
 	return &failure{Text: err.Error(), Changed: "no", Next: next, code: exitFailed}
 }
@@ -159,7 +164,7 @@ func action(f func(ctx context.Context, args []string) error) func(*cobra.Comman
 	}
 }
 
-// print writes v as JSON if that is wanted, and the text otherwise.
+// print writes v as JSON if --json is set, and otherwise writes the given text.
 func (t *tool) print(v any, text string) error {
 	if t.json {
 		var b strings.Builder

@@ -28,8 +28,10 @@ type groupReport struct {
 	Answers  []*status         `json:"answers"`
 	Silent   map[string]string `json:"silent"`
 	Problems []string          `json:"problems"`
-	Notes    []string          `json:"notes,omitempty"`  // remarks about addresses, which are not problems
-	Health   *adminjson.Health `json:"health,omitempty"` // the verdict of the leader
+	// Notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
+	Notes []string `json:"notes,omitempty"`
+	// Health is the group's health as the leader reports it, or nil if there is no such report.
+	Health *adminjson.Health `json:"health,omitempty"`
 
 	group *hostedGroup
 }
@@ -103,8 +105,9 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 		cmp.Or(m.LastHeard, "-")}
 }
 
-// conclusion returns the lines below the table of members. It omits the leader's count of spare voters if raftctl has
-// found problems, but the leader knows of none.
+// conclusion returns the summary lines that are printed below the table of members. The leader's count of tolerable
+// voter failures is omitted if it may be out of date, because the leader reports no problems but raftctl has found
+// some.
 func (r *groupReport) conclusion() (lines []string) {
 	if h := r.Health; h != nil {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
@@ -121,7 +124,8 @@ func (r *groupReport) conclusion() (lines []string) {
 	}
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
-			// An Unreported warning is skipped if raftctl has the member's own report.
+			// The condition above skips the warning that the leader does not know a member's applied index, if raftctl
+			// has fetched that member's status itself.
 			lines = append(lines, "warning: "+f.String())
 		}
 	}

@@ -18,12 +18,12 @@ import (
 
 const (
 	defaultTimeout = time.Hour
-	// graceTime is how long raftctl waits beyond --timeout. The member gives up on time, and its
-	// answer says whether anything was changed.
+	// graceTime is how long raftctl waits beyond --timeout. The member aborts the request at the timeout, and the extra
+	// time lets raftctl receive its response, which says whether anything was changed.
 	graceTime = time.Second
 )
 
-// request is a POST of an operation.
+// request describes a POST request to the admin API.
 type request struct {
 	path       string
 	parameters url.Values
@@ -46,8 +46,8 @@ func (r *request) unconfirmed(err error) error {
 	return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
 }
 
-// call posts a request, and decodes the response. It fails unless confirms accepts the response, because any server
-// could answer with status 200.
+// call posts a request, and decodes the JSON response. The confirms callback must then accept the response: status 200
+// alone proves nothing, because it could come from an unrelated server.
 func call[T any](
 	ctx context.Context, c *client, r request, confirms func(T) bool,
 ) (answer T, raw json.RawMessage, err error) {
@@ -77,7 +77,9 @@ func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc
 func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
 	body, err := c.postToNamed(ctx, r)
 	if f, ok := errors.AsType[*failure](err); ok && f.local && f.Changed == "no" && !r.host {
-		if others := c.others(ctx); len(others.addrs) > 0 { // a learner refuses changes, but knows the voters
+		// Try the members that the user did not list. The given address may be a learner, which rejects changes but
+		// knows the voters.
+		if others := c.others(ctx); len(others.addrs) > 0 {
 			return others.postToNamed(ctx, r)
 		}
 	}
@@ -133,12 +135,13 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 	return nil, c.unanswered(silent)
 }
 
-// probe fetches the status at addr before a request is sent there. left is the number of addresses that share the
-// remaining time.
+// probe fetches the status at addr, to check that the process responds before a request is sent there. A frozen process
+// might execute the request later, so raftctl could not safely try another member.
 //
-// probe fails if the process is frozen. Such a process would accept the request and might execute it later, so raftctl
-// could not try another member. probe also fails if addr is a Host, and --group names none of its groups. After any
-// other error, it returns a nil status and no error.
+// It returns an error if the status request times out, or if the process runs many groups and --group names none of
+// them. After any other failure it returns nil, nil.
+//
+// left is the number of addresses still to try, which share the remaining time.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {
@@ -181,7 +184,8 @@ func (c *client) send(
 			q.Body, q.ContentLength = c.renameToID(r.upload.backup.Backup, q.Body), -1
 		}
 		q.Header.Set("Content-Type", "application/octet-stream")
-		q.Header.Set("Expect", "100-continue") // a member may refuse before anything is sent
+		// Let the member reject the request before the backup is uploaded.
+		q.Header.Set("Expect", "100-continue")
 	}
 	response, err := c.http.Do(q)
 	return response, got.Load(), err

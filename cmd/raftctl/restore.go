@@ -72,7 +72,7 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 	return yesFlag(t.limited(c), &flags.yes)
 }
 
-// restoreFlags are those of the command restore.
+// restoreFlags has the flags of "raftctl restore".
 type restoreFlags struct {
 	yes    bool
 	except []string
@@ -129,7 +129,8 @@ func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, er
 	}
 	r := request{path: "/restore", upload: u}
 	if c.hold {
-		r.parameters = url.Values{"hold": {"true"}} // a member of release 7 refuses the parameter
+		// Send this parameter only when it is needed, because members that run release 7 of the library reject it.
+		r.parameters = url.Values{"hold": {"true"}}
 	}
 	_, raw, err := call(ctx, c, r, func(a answer) bool { return a.Restored })
 	return raw, err
@@ -140,7 +141,9 @@ type upload struct {
 	backup *backupInput
 	size   int64 // -1 if unknown
 	sent   meter
-	offer  *offer // the latest attempt, if the backup is a pipe
+	// offer is the request body of the latest upload attempt. It is set only if the backup comes from a pipe, which can
+	// be read only once.
+	offer *offer
 }
 
 // body returns the backup from its first byte.

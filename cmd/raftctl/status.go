@@ -43,7 +43,7 @@ func roleOf(m *adminjson.Member, role string) string {
 	return "witness, " + role
 }
 
-// memberWith returns the zero member if none has the id.
+// memberWith returns the member with the given ID, or the zero value if there is none.
 func (s *status) memberWith(id raft.PeerID) adminjson.Member {
 	for _, m := range s.Members {
 		if m.ID == id {
@@ -53,7 +53,8 @@ func (s *status) memberWith(id raft.PeerID) adminjson.Member {
 	return adminjson.Member{}
 }
 
-// asHost returns the member as a Host with one group.
+// asHost converts a member's status to the report of a process with a single group, so that the same code can handle
+// processes with one group and with many.
 func (s *status) asHost(addr string) *host {
 	r := &replica{status: s, GroupRow: adminjson.GroupRow{
 		Group: s.Group, Life: s.Life, Leader: s.Leader, Term: s.Term, Applied: s.Log.Applied,
@@ -74,12 +75,12 @@ func (s *status) asHost(addr string) *host {
 	return &host{Process: adminjson.Process{ID: s.ID}, addr: addr, replicas: []*replica{r}}
 }
 
-// silence is how long a member may be unheard before raftctl reports it, if the leader's release gives no health
-// verdict. Leaders usually hear from each member ten times a second.
+// silence is how long the leader may go without hearing from a member before raftctl reports a problem. It is used only
+// if the leader's version is too old to report health itself. Leaders usually hear from each member ten times a second.
 const silence = 2 * time.Second
 
-// verdict returns the member's health verdict. If the member's release reports none, verdict derives the problems from
-// the rest of the status.
+// verdict returns the health report in the member's status. Older versions of the library send none, so for them it
+// builds a report from the other status fields.
 func (s *status) verdict() *adminjson.Health {
 	if s.Health != nil {
 		return s.Health

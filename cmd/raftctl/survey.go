@@ -13,38 +13,42 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// view combines the reports of the processes that raftctl has asked. A member that is asked about one group counts as a
-// Host with only that group.
+// view combines the responses of all processes that raftctl has queried. When raftctl examines a single group, each
+// member is represented as a process that runs only that group.
 type view struct {
-	at       time.Time
-	detailed bool // there is one group, and each of its replicas has a status
+	at time.Time
+	// detailed is true if raftctl has queried a single group, and has each replica's full status rather than a summary.
+	detailed bool
 	hosts    []*host
 	silent   map[string]string // the addresses without an answer, and why
-	notes    []string          // remarks about addresses, which are not problems
-	groups   []*hostedGroup    // sorted by ID
+	// notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
+	notes  []string
+	groups []*hostedGroup // sorted by ID
 }
 
-// host is a process that has answered.
+// host is one process's response to a status query, including the replicas that it runs.
 type host struct {
 	adminjson.Process
-	addr     string        // the URL at which the process was asked
-	user     *url.Userinfo // the credentials used; may be nil
-	found    bool          // addr comes from a member's label
+	addr string        // the URL at which the process was asked
+	user *url.Userinfo // the credentials used; may be nil
+	// found is true if raftctl has discovered the address itself, rather than getting it from the user.
+	found    bool
 	replicas []*replica
 }
 
 // replica is what one process says about one group.
 type replica struct {
 	adminjson.GroupRow
-	host   *host
-	status *status // only in a detailed view
+	host *host
+	// status is the replica's full status. It is nil unless raftctl has queried a single group.
+	status *status
 }
 
 func (r *replica) leads() bool            { return r.Spare != nil }
 func (r *replica) members() []raft.PeerID { return slices.Concat(r.Voters, r.Learners) }
 
-// askAll asks all addresses at once. It returns the view, which has no groups yet, and the errors
-// of the silent addresses.
+// askAll queries all addresses concurrently. It returns the responses, and the joined errors of the addresses that
+// failed. Call [view.merge] afterwards to sort the responses into groups.
 func (c *client) askAll(
 	ctx context.Context, ask func(ctx context.Context, addr string) (*host, error),
 ) (v *view, silent error) {
@@ -66,8 +70,8 @@ func (c *client) askAll(
 	return v, errors.Join(errs...)
 }
 
-// look asks the members about one group: those that were named, and those that their labels lead
-// to. It fails if none answers.
+// look fetches the status of each member of one group. It queries the addresses that the user gave, and then the admin
+// URLs that the other members advertise. It fails if no member answers.
 func (c *client) look(ctx context.Context) (*view, error) {
 	v, silent := c.askAll(ctx, c.askMember)
 	v.detailed = true
@@ -79,8 +83,8 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// askMember fetches a member's status. It returns nil for a Host without the group: if that Host is a member, the
-// leader reports it as silent.
+// askMember fetches a member's status. It returns nil, nil if the process at addr does not have the group. If that
+// process should be a member, the leader's status reports the problem.
 func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
@@ -94,7 +98,8 @@ func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
 	}
 }
 
-// lookAtHosts asks all Hosts about all their groups, and wakes none. It fails if no Host answers.
+// lookAtHosts asks every process for a summary of all its groups, without waking quiescent groups. It fails if no
+// process answers.
 func (c *client) lookAtHosts(ctx context.Context) (*view, error) {
 	v, silent := c.askAll(ctx, c.forGroup("", c.addrs).askHost)
 	if len(v.hosts) == 0 {
@@ -115,7 +120,9 @@ func (v *view) merge() {
 		for _, r := range h.replicas {
 			id := r.Group
 			if v.detailed {
-				id = "" // keep all answers together, so that one from a wrong group is reported as a mismatch
+				// Only one group was queried, so put all responses under one key. A response from a different group is
+				// then reported as a mismatch.
+				id = ""
 			}
 			r.host, byGroup[id] = h, append(byGroup[id], r)
 		}
@@ -127,16 +134,16 @@ func (v *view) merge() {
 	v.judge(evidence{})
 }
 
-// A healthy member is confirmed within a few heartbeats of an election or a restart. raftctl waits
-// confirmTime for that.
+// After an election or a restart, it takes a few heartbeats until a healthy member is known to work. raftctl polls for
+// up to confirmTime before it reports such a member as a problem.
 const (
 	confirmTime  = 2 * time.Second
 	confirmPause = 100 * time.Millisecond
 )
 
-// surveyFrom continues from the result of [client.look]. If the addresses are Hosts and no group is named, it asks
-// about all groups. It polls for up to confirmTime while members are unconfirmed, and reports any that remain so as
-// problems.
+// surveyFrom completes a health check, given the results of [client.look]. If the processes run many groups and --group
+// is not set, it queries all groups. It polls for up to confirmTime until every member is known to work, and reports
+// the remaining members as problems.
 func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, error) {
 	look := c.look
 	if errors.Is(err, errHost) {
@@ -160,7 +167,7 @@ func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, err
 	return v, err
 }
 
-// answers returns the statuses of a detailed view.
+// answers returns the status of each member that has answered. v must come from querying a single group.
 func (v *view) answers() (all []*status) {
 	for _, h := range v.hosts {
 		all = append(all, h.replicas[0].status)
@@ -168,14 +175,14 @@ func (v *view) answers() (all []*status) {
 	return all
 }
 
-// best returns the status of the member that knows most, in a detailed view.
+// best returns the status of the most up-to-date member. v must come from querying a single group.
 func (v *view) best() *status { return v.groups[0].status }
 
 func (v *view) asked(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.hosts, func(h *host) bool { return h.ID == id })
 }
 
-// unasked returns the members of any group that have not answered.
+// unasked returns the IDs of all members, across all groups, from which raftctl has no response.
 func (v *view) unasked() []raft.PeerID {
 	ids := map[raft.PeerID]bool{}
 	for _, g := range v.groups {
@@ -186,7 +193,7 @@ func (v *view) unasked() []raft.PeerID {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(ids)), v.asked)
 }
 
-// noAnswers has a line for each silent address.
+// noAnswers returns one error message for each address that did not answer.
 func (v *view) noAnswers() (lines []string) {
 	for _, addr := range slices.Sorted(maps.Keys(v.silent)) {
 		lines = append(lines, "no answer from "+addr+": "+v.silent[addr])

@@ -37,7 +37,8 @@ func printable(text string) string {
 	return b.String()
 }
 
-// oneLine changes JSON so that line breaks and tabs in its strings stay escaped when it is decoded.
+// oneLine doubles the backslash of each \n and \t in JSON text. The decoded strings then contain these escape sequences
+// instead of real newlines and tabs, so they print on one line.
 var oneLine = strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`, `\t`, `\\t`)
 
 const (
@@ -45,7 +46,8 @@ const (
 	eraseLine        = "\r\x1b[K"
 )
 
-// showProgress keeps a line on the terminal up to date, until stop erases it.
+// showProgress periodically redraws a progress line on the terminal. The returned function stops the updates and erases
+// the line.
 func (t *tool) showProgress(ctx context.Context, line func(context.Context) string) (stop func()) {
 	if !t.interactive || t.json {
 		return func() {}

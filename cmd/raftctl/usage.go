@@ -24,8 +24,9 @@ func refuseUnknown(c *cobra.Command) {
 	}
 }
 
-// refuseEmpty rejects empty arguments and flags, as an unset shell variable produces. The command would otherwise use a
-// default, such as transferring to any voter, or changing the group in RAFTCTL_ADDR.
+// refuseEmpty rejects empty arguments and flag values, which usually come from an unset shell variable. The command
+// would otherwise fall back to a default: it might transfer leadership to any voter, or act on the group at
+// $RAFTCTL_ADDR.
 func refuseEmpty(c *cobra.Command, args []string) error {
 	if c.Name() == cobra.ShellCompRequestCmd { // shell completion passes an empty word
 		return nil
@@ -42,7 +43,7 @@ func refuseEmpty(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// items splits lists at commas and line breaks, and drops spaces around items, and empty items.
+// items splits the given strings at commas and line breaks. It trims each item, and skips empty items.
 func items(lists ...string) (all []string) {
 	for item := range strings.SplitSeq(strings.ReplaceAll(strings.Join(lists, ","), "\n", ","), ",") {
 		if item = strings.TrimSpace(item); item != "" {

@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// release is the number that CHANGELOG.md gives the newest changes.
+// release is the number of the newest release in CHANGELOG.md.
 const release = 8
 
 var (
@@ -16,7 +16,8 @@ var (
 	pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 )
 
-// version returns the module's version, followed by the release and the commit.
+// version returns the text for --version: the Go module's version, the release number from CHANGELOG.md, and the commit
+// of an untagged build.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "" {
