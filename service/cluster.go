@@ -15,21 +15,22 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// never is a DeadAfter that disables replacements. Package cluster would take 0 to mean its default.
+// never is a value for cluster.Options.DeadAfter so long that an unreachable process is never replaced. Zero can't be
+// used for that, because it selects the default.
 const never = 100 * 365 * 24 * time.Hour
 
-// RunCluster is [Run] for a service with many groups, which the program's handlers create, delete and call by name. It
-// runs one process of a [cluster.Cluster], with the same flags, safe defaults, probes and graceful shutdown. The routes
-// below /raft/ are those of [admin.ClusterHandler]. A program that does not call RunCluster does not link the cluster's
-// code.
+// RunCluster is like [Run], but for a service with many groups, which the program's handlers create, delete and call by
+// name. It runs one process of a [cluster.Cluster], with the same flags, safe defaults, probes and graceful shutdown as
+// Run. [admin.ClusterHandler] serves the routes below /raft/. A program that does not call RunCluster does not link the
+// cluster's code.
 //
-// --voters is the number of replicas of each group, and "--label zone=NAME" names the zone. With
-// seeds, the process joins the cluster, or waits for "raftctl bootstrap". Meanwhile its readiness
-// probe fails, and calls to the cluster wait. Without seeds it is a cluster of one, which
-// RunCluster allows only on loopback.
+// --voters sets the number of replicas of each group, and "--label zone=NAME" sets the process's zone. If seed
+// addresses are configured, the process joins the cluster through them, or waits for "raftctl bootstrap". Until then
+// its readiness probe fails, and calls to the cluster block. Without seed addresses it forms a single-process cluster,
+// which is allowed only on loopback.
 //
-// The options in Config.Node that are about a group, such as Snapshot, apply to every group. Group, Peers, Learners,
-// Store, Snapshots and Witness must not be set. The functions in adjust may change the options that RunCluster has
+// The per-group options in Config.Node, such as Snapshot, apply to every group. Group, Peers, Learners, Store,
+// Snapshots and Witness must not be set. The optional adjust functions may change the options that RunCluster has
 // derived from the Config, for instance to raise MaxGroups.
 func RunCluster[S any](
 	ctx context.Context, config *Config, app *typed.App[S],
@@ -76,7 +77,8 @@ func (c *Config) checkCluster() error {
 	return nil
 }
 
-// adjustedOptions applies the program's adjust functions, and then adds the defaults that depend on their result.
+// adjustedOptions derives the cluster's options from c, and lets the callbacks passed to [RunCluster] modify them. It
+// then adds the defaults that depend on the modified options.
 func (c *Config) adjustedOptions(
 	adjust ...func(*node.HostOptions, *cluster.Options),
 ) (node.HostOptions, cluster.Options) {
@@ -110,7 +112,8 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 			own := *n
 			own.ID, own.Cluster, own.Dir, own.Transport, own.Logger = "", "", "", nil, nil
 			own.ElectionTimeout, own.HeartbeatInterval, own.SuspicionTimeout = 0, 0, 0
-			own.Labels = nil // labels describe the process; don't store a copy in each group
+			// Labels describe the whole process, so don't copy them into each group's options.
+			own.Labels = nil
 			own.Group, own.StateMachine = o.Group, o.StateMachine
 			*o = own
 		},
@@ -118,7 +121,8 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	if c.isAlone() {
 		opts.Seeds, opts.Replicas = []string{n.Transport.Addr()}, 1
 		if opts.Admit == nil {
-			opts.Admit = autopilot.AdmitAll // safe, because a cluster of one runs only on loopback
+			// Letting any process join is safe here, because a single-process cluster listens only on loopback.
+			opts.Admit = autopilot.AdmitAll
 		}
 	}
 	return host, opts

@@ -13,12 +13,12 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 )
 
-// drainedFile is a file in the data directory which records that the process has drained itself. Unlike an operator's
-// drain, such a drain is undone when the process starts again.
+// drainedFile names a marker file in the data directory. It records that the process itself asked the cluster to move
+// its replicas away (a drain). The next start cancels such a drain, whereas an operator's drain stays in effect.
 const drainedFile = "drained"
 
-// runProcess returns the lifecycle functions for a process of a cluster. In the background it undoes a drain from an
-// earlier run, so that the process gets replicas again.
+// runProcess returns the lifecycle functions for one process of a cluster. If the process gave up its replicas before
+// it last stopped, a background goroutine tells the cluster that it accepts replicas again.
 func runProcess(process *cluster.Cluster, dir string) *running {
 	c := clusterhealth.Unwrap(process)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -51,15 +51,15 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 			return err
 		}
 	}
-	// Retry, because the directory group rejects a process that it does not list yet.
+	// Retry, because Drain fails until the cluster's catalog lists this process.
 	for err := c.Drain(ctx, self, false); err != nil; err = c.Drain(ctx, self, false) {
 		if !pause(ctx, askPause) {
 			return err
 		}
 	}
 	for {
-		// Check the directory group too, because it lists a new group's replicas before their processes have stored
-		// them.
+		// Check the cluster's catalog as well as the local disk. The catalog may assign a new group's replica to this
+		// process before the process has stored it.
 		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
 		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), countStored(c)
 		if !placed && stored == 0 {
@@ -73,7 +73,8 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 
 func countStored(c clusterhealth.Cluster) int { return len(slices.Collect(c.Host().Stored())) }
 
-// undrainSelf undoes drainSelf, once the process has joined again.
+// undrainSelf lets the cluster place replicas on this process again, if an earlier run gave them up with [drainSelf].
+// It retries until the process has rejoined.
 func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	file := filepath.Join(dir, drainedFile)
 	if _, err := os.Stat(file); err != nil {
@@ -81,7 +82,8 @@ func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	}
 	for pause(ctx, askPause) {
 		if c.Undrain(ctx, c.Host().ID()) == nil {
-			_ = os.Remove(file) // if this fails, the next start undrains again
+			// Ignore the error. If the marker file remains, the next start just repeats the Undrain call.
+			_ = os.Remove(file)
 			return
 		}
 	}

@@ -8,14 +8,16 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// compareAfter is about how long after a change the members compare their states by default.
+// compareAfter is the approximate default delay between a change to the state and the check that all members have the
+// same state.
 const compareAfter = time.Hour
 
-// comparer is implemented by the state machines of package typed. They schedule comparisons themselves, because they
-// know when the state changes and what a comparison costs.
+// comparer is a state machine that schedules its own checks that all members have the same state. The state machines of
+// package typed do so, because they know when the state changes and how expensive a check is.
 type comparer interface{ CompareAfterChanges(about time.Duration) }
 
-// compareByDefault enables the default comparisons of the members' states, unless they are configured or disabled.
+// compareByDefault turns on automatic checks that all members have the same state, unless the user has configured or
+// disabled such checks.
 func (c *Config) compareByDefault(o *node.Options) {
 	if o.VerifyInterval != 0 || c.neverVerify || o.Witness {
 		return

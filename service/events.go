@@ -23,19 +23,20 @@ import (
 // reconnects to any member misses nothing. While the feed is idle, an id without data is sent every few seconds. An
 // event whose value JSON can't encode, such as NaN, has "error" instead of "value".
 //
-// A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later failure ends the
-// stream with an event of the type "error", whose data is the JSON that Reply would write.
+// A failure before the stream starts is reported as by [Reply]. Status 410 means that the feed can't resume from the
+// cursor without skipping events. A later failure ends the stream with an event of the type "error", whose data is the
+// JSON that Reply would write.
 //
-// A script in a web page sees neither a bare id nor a status. So with the parameter "cursors=true",
-// an event of the type "cursor" replaces each bare id, and the stream answers a cursor that can't be
-// continued with an event of the type "expired". docs/TIMERS_AND_FEEDS.md has the script.
+// A browser's EventSource exposes neither the HTTP status nor an id without data. Browsers should therefore pass the
+// parameter "cursors=true". The stream then sends a "cursor" event instead of each id without data, and an "expired"
+// event if it can't resume from the cursor. docs/TIMERS_AND_FEEDS.md has an example script.
 func Events[T any](
 	w http.ResponseWriter, r *http.Request, feed *typed.FeedOf[T], to typed.Target, prefix string,
 ) {
 	query := r.URL.Query()
 	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after")))
-	// The event types "cursor" and "expired" are opt-in, because other clients may take every data line for a feed
-	// event.
+	// Send the control events "cursor" and "expired" only if the client asks for them. A simple client might mistake
+	// them for application events.
 	forScript := query.Get("cursors") == "true"
 	ctx, begun := StreamContext(r), false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
@@ -87,7 +88,8 @@ func eventsText[T any](batch typed.Batch[T], forScript bool) (text []byte) {
 	for _, e := range batch.Events {
 		data, err := json.Marshal(e)
 		if err != nil { // send a placeholder: ending the stream would block all later events
-			data, _ = json.Marshal(unwrittenEvent{e.Cursor, e.Time, e.Key, // these can always be encoded
+			// This Marshal can't fail, because the placeholder omits the event's value.
+			data, _ = json.Marshal(unwrittenEvent{e.Cursor, e.Time, e.Key,
 				"its value can't be written as JSON: " + err.Error()})
 		}
 		text, last = fmt.Appendf(text, "id: %s\ndata: %s\n\n", e.Cursor, data), e.Cursor

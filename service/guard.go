@@ -18,7 +18,8 @@ import (
 // guard decides who may use the routes below /raft/.
 type guard struct {
 	authorize func(*http.Request) error
-	local     bool // no password is required
+	// local is true if the admin routes have no password, and accept only clients on this machine.
+	local bool
 }
 
 func (s *Server) newGuard() guard {
@@ -33,8 +34,8 @@ func (s *Server) newGuard() guard {
 		}
 		return guard{authorize: c.checkPassword}
 	}
-	// Without a password, all addresses are on loopback. But a local proxy may forward remote requests without
-	// identifying itself, so also check the connecting user.
+	// A service without a password listens only on loopback. A local proxy could still forward remote requests without
+	// adding any header, so also check which OS user has opened the connection.
 	check := c.checkUser
 	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
 		check = c.checkLocal

@@ -20,9 +20,9 @@ func (c *Config) arguments() []string {
 // inspects reports whether the program was started to print or verify data, and not to run a member.
 func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 
-// inspect runs the "inspect" subcommand. It uses no setting but the version, so it also works where a member could not
-// start. It uses m only if m is a state machine of package typed, because other state machines may have files of their
-// own.
+// inspect runs the "inspect" subcommand. It needs only the program's version from c, so it works even if the other
+// settings are invalid. It ignores m unless m comes from package typed, because running any other state machine might
+// touch that machine's own files.
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Printable)

@@ -25,11 +25,13 @@ import (
 func Key(r *http.Request, scope string) typed.DoOption {
 	key := requestKey(r)
 	if key != "" && scope != "" {
-		key = scope + "\x00" + key // net/http rejects headers that contain this byte
+		// NUL is a safe separator: no key can contain it, because net/http rejects it in headers.
+		key = scope + "\x00" + key
 	}
 	var expires time.Time
 	if date := r.Header.Get(expiresHeader); date != "" {
-		expires, _ = http.ParseTime(date) // an invalid date only makes the group keep the key longer
+		// Ignore an invalid date. The only effect is that the group remembers the idempotency key for longer.
+		expires, _ = http.ParseTime(date)
 	}
 	return typed.ExpiringKey(key, expires)
 }
@@ -59,8 +61,8 @@ func isWriteWithKey(r *http.Request) bool {
 	return r.Method != http.MethodGet && r.Method != http.MethodHead && requestKey(r) != ""
 }
 
-// answersWriteWithKey reports whether w belongs to a [Server], also behind middleware, and answers a write that has an
-// idempotency key.
+// answersWriteWithKey reports whether w is the response to a write request with an idempotency key. It unwraps any
+// middleware around w, and returns false if the request did not come through a [Server].
 func answersWriteWithKey(w http.ResponseWriter) bool {
 	for {
 		switch outer := w.(type) {

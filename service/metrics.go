@@ -9,7 +9,8 @@ import (
 
 const metricsPath = adminPath + "/metrics"
 
-// handleMetrics installs the handler of Config.Metrics for b. If b is nil, the metrics cover only the process.
+// handleMetrics sets up the metrics route, with the handler that Config.Metrics returns for the backend. If the backend
+// is nil, only process-level metrics are served.
 func (s *Server) handleMetrics(b Backend) {
 	if s.config.Metrics == nil {
 		return

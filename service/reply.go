@@ -82,8 +82,9 @@ type failure struct {
 	Next    string `json:"next,omitempty"`
 }
 
-// allowForEarlierAttempt changes "no" to "maybe" for a request whose idempotency key was not looked up. An earlier
-// attempt may have been applied, and after "no" the client would start over with a new key.
+// allowForEarlierAttempt changes f.Changed from "no" to "maybe". Use it if a request has failed before its idempotency
+// key was looked up, so that an earlier attempt may have been applied. A client that was told "no" could retry with a
+// new key, and apply the write twice.
 func (f *failure) allowForEarlierAttempt() {
 	if f.Changed == "no" {
 		f.Changed = "maybe"
@@ -113,7 +114,8 @@ func fail(w http.ResponseWriter, err error) {
 		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
-	// Send the group's time, so that the client can correct its estimate of that time.
+	// If the idempotency key has expired, send the current time on the group's clock, so that the client can choose
+	// correct expiry times for later keys.
 	if expired, ok := errors.AsType[bridge.KeyExpired](err); ok {
 		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
 	}
@@ -124,7 +126,8 @@ func fail(w http.ResponseWriter, err error) {
 	_ = write(w, status, f) // strings can always be encoded
 }
 
-// classify returns the status for an error, whether anything was changed, and what to do.
+// classify maps an error to an HTTP status. It also returns whether the request has changed the state ("no", "yes" or
+// "maybe"), and advice on what the client should do next.
 func classify(err error) (status int, changed, next string) {
 	own, isOwn := errors.AsType[*statusError](err)
 	_, isRaft := errors.AsType[*raft.Error](err)
@@ -150,11 +153,11 @@ func classify(err error) (status int, changed, next string) {
 	case !isRaft && isBadJSON(err):
 		return http.StatusBadRequest, "no", "correct the request"
 	case err == io.EOF, err == io.ErrUnexpectedEOF:
-		// json.Decoder, like other readers, returns these errors for an empty or truncated body.
+		// Treat an EOF error as a bad request: readers such as json.Decoder return it for an empty or truncated body.
 		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrKeyReused):
-		// The request may still be a retry: an earlier release of the program may have built a different command from
-		// the same request.
+		// The idempotency key was already used for a different command. Answer "maybe", because this could still be a
+		// retry: an earlier version of the program may have built that other command from the same HTTP request.
 		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
 			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
 	case errors.As(err, new(bridge.KeyExpired)):
@@ -178,7 +181,8 @@ func classify(err error) (status int, changed, next string) {
 		}
 		return http.StatusServiceUnavailable, changed, "repeat the request, on any member"
 	case outcome == raft.Committed && !interrupted(err):
-		// Discourage retries: a client that retried until its key expired would apply the command again.
+		// The command is committed, but its result is unavailable. Tell the client not to retry, because a retry after
+		// the idempotency key has expired would apply the command again.
 		return http.StatusInternalServerError, changed, "don't repeat the request: read the state"
 	case isRaft || raft.IsTimeout(err):
 		return http.StatusGatewayTimeout, changed,
@@ -194,7 +198,8 @@ func isBadJSON(err error) bool {
 	return errors.As(err, new(*json.SyntaxError)) || errors.As(err, new(*json.UnmarshalTypeError))
 }
 
-// interrupted reports whether a call has ended early, so that a retry may still get its result.
+// interrupted reports whether err means that a call timed out, or that its member stopped, failed or was removed. A
+// retry may then still get the command's result.
 func interrupted(err error) bool {
 	return raft.IsTimeout(err) || errors.Is(err, raft.ErrStopped) || errors.Is(err, raft.ErrFailed) ||
 		errors.Is(err, raft.ErrRemoved)

@@ -27,8 +27,8 @@ func (c *Config) bodyLimit() int64 {
 type requestBody struct {
 	io.ReadCloser
 	announced, limit int64
-	// cancel ends the request's context. Request.FormValue hides errors, and its caller must not go
-	// on to send a command with an empty argument.
+	// cancel cancels the request's context when the body exceeds the limit. Request.FormValue hides read errors and
+	// returns "", so the handler could otherwise submit a command with an empty argument.
 	cancel context.CancelFunc
 
 	read             atomic.Int64

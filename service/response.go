@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// A client must read each piece of a response within a few request timeouts, which is a minute by default. There is no
-// limit for the whole response, so a download or a stream lasts as long as its client reads.
+// Responses are written in 64 KiB pieces. The client must read each piece within six times Config.RequestTimeout, which
+// comes to a minute by default. There is no limit for the whole response, so a download or a stream lasts as long as
+// its client keeps reading.
 const (
 	pieceBytes       = 64 << 10
 	timeoutsPerPiece = 6
@@ -21,7 +22,7 @@ const (
 // write deadline. Most responses are that short, and in HTTP/2 each deadline costs a message to a goroutine.
 const bufferedBytes = 1 << 10
 
-// pieceTime returns the write timeout for one piece of a response, or 0 if there is none.
+// pieceTime returns the timeout for writing each 64 KiB of a response, or 0 for no timeout.
 func (c *Config) pieceTime() time.Duration {
 	if c.RequestTimeout == 0 {
 		return 0
@@ -35,13 +36,16 @@ type response struct {
 	http.ResponseWriter
 	control   http.ResponseController
 	pieceTime time.Duration
-	unpaced   atomic.Bool // set no write deadlines: there is no limit, or the handler sets its own
-	length    int64       // bytes that the handler has written
+	// unpaced disables the automatic write deadlines. It is true if no timeout is configured, or if the handler sets
+	// its own deadline.
+	unpaced atomic.Bool
+	length  int64 // bytes that the handler has written
 
 	body     *requestBody // nil if the request's body has no limit
 	replaced bool         // a 413 was sent, so the handler's output is discarded
 
-	// keyed says that the request is a write with an idempotency key, so it may be the retry of one that was applied.
+	// keyed is true if the request is a write with an idempotency key. An earlier attempt of such a write may already
+	// have been applied.
 	keyed bool
 
 	cutoff cutoff
@@ -90,7 +94,9 @@ func (r *response) WriteHeader(status int) {
 	}
 	f := failure{Next: "make the request smaller",
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
-	if r.body.read.Load() == 0 { // if the handler has read a part of the body, it may have applied that part
+	// Report that nothing has changed only if none of the body was read. Otherwise the handler may have acted on the
+	// part that it read.
+	if r.body.read.Load() == 0 {
 		f.Changed = "no"
 	}
 	if r.keyed {

@@ -12,7 +12,8 @@ import (
 	"unicode"
 )
 
-// This file parses settings, and tolerates or reports the artifacts of typing, editors and other programs.
+// This file parses the values of flags and environment variables. It tolerates or reports common mistakes, such as
+// stray quotes, Windows line endings and trailing comments.
 
 // trim removes invisible characters around a value, such as a Windows line ending.
 func trim(text string) string {
@@ -153,15 +154,16 @@ func parseSize(text string) (int64, error) {
 	return size, nil
 }
 
-// commandLine detects settings that package flag silently ignores, because it stops at the first word that is not a
-// flag. The remaining words may also be the program's own arguments.
+// commandLine detects flags that would be silently ignored, because package flag stops parsing at the first non-flag
+// argument. Leftover arguments are not always a mistake, since the program may take arguments of its own.
 type commandLine struct {
-	set      *flag.FlagSet
-	last     setting // the last flag of a service that was parsed
+	set *flag.FlagSet
+	// last is the most recently parsed of the flags that this package defines.
+	last     setting
 	lastText string
 }
 
-// rest returns the words that were not parsed.
+// rest returns the command-line arguments that remain after the flags.
 func (l *commandLine) rest() []string {
 	if l == nil {
 		return nil

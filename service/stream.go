@@ -40,7 +40,8 @@ func StreamContext(r *http.Request) context.Context {
 // streamKey is the key of the [streamEnds] in the context of a request.
 type streamKey struct{}
 
-// streamEnds holds the two contexts that end a stream. Neither is subject to Config.RequestTimeout.
+// streamEnds has the contexts whose cancellation ends a streaming response: the request's original context, and a
+// server context that is canceled at shutdown. Neither is subject to Config.RequestTimeout.
 type streamEnds struct {
 	request, server context.Context
 	body            *requestBody // nil if the request's body has no limit

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// cutoffTime is how long one write of a stream may block once a shutdown has ended that stream. It is short, because
-// the handover of leadership waits for all handlers, and a platform may kill the process after ten seconds.
+// cutoffTime is how long a write to a streaming response may block during shutdown. It is short because leadership is
+// transferred only after all handlers have returned, and a supervisor may kill the process after ten seconds.
 const cutoffTime = time.Second
 
 // cutoff is the part of a [response] that interrupts a blocked write in a shutdown. Ending the stream's context can't
@@ -19,7 +19,8 @@ type cutoff struct {
 	// writing is true while the handler is inside a write that may block. Only then may another goroutine use the
 	// response, because net/http recycles a response when its handler returns.
 	writing bool
-	// hurried is the stream's request once a shutdown has ended the stream, and nil before.
+	// hurried is nil until a shutdown cancels the streaming response. It is then set to the HTTP request, so that a
+	// blocked write can be interrupted by closing the request's connection.
 	hurried *http.Request
 	// generation changes with each write, so that a timer can tell whether its write is still the current one.
 	generation uint64
@@ -32,7 +33,8 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// hurry limits the current write and each later one to [cutoffTime].
+// hurry is called at shutdown. From then on, any write to the response, including one in progress, is aborted if it
+// blocks for longer than [cutoffTime].
 func (r *response) hurry(request *http.Request) {
 	r.cutoff.mu.Lock()
 	defer r.cutoff.mu.Unlock()
@@ -54,7 +56,8 @@ func (r *response) setWriting(writing bool) {
 	r.scheduleCutoff()
 }
 
-// scheduleCutoff starts the timers for the current write, if the stream has ended. The caller holds the lock.
+// scheduleCutoff starts timers that abort the current write if it stays blocked. It does nothing unless a shutdown has
+// canceled the stream. The caller must hold r.cutoff.mu.
 func (r *response) scheduleCutoff() {
 	request := r.cutoff.hurried
 	if request == nil || !r.cutoff.writing {

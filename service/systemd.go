@@ -25,7 +25,8 @@ type notifier struct {
 func newNotifier() notifier {
 	n := notifier{socket: os.Getenv("NOTIFY_SOCKET")}
 	if pid := os.Getenv("WATCHDOG_PID"); pid == "" || pid == strconv.Itoa(os.Getpid()) {
-		micros, _ := strconv.ParseUint(os.Getenv("WATCHDOG_USEC"), 10, 50) // 0 if there is none
+		// If the variable is unset, micros is 0, which disables the watchdog notifications.
+		micros, _ := strconv.ParseUint(os.Getenv("WATCHDOG_USEC"), 10, 50)
 		n.watchdog = time.Duration(micros) * time.Microsecond
 	}
 	return n

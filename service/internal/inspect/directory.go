@@ -47,8 +47,8 @@ func (r *request) lastEntry(d *datadir.Stopped) raft.Index {
 	return d.Last.Index
 }
 
-// starts returns the IDs of the states from which the log can be replayed, oldest first. The zero ID is the empty
-// state.
+// starts returns the points from which the log can be replayed, oldest first. Each is the ID of a snapshot's last
+// entry, or zero for a replay from the empty state.
 func starts(d *datadir.Stopped) (all []raft.LogID) {
 	if d.First == 1 {
 		all = append(all, raft.LogID{})
@@ -61,11 +61,13 @@ func starts(d *datadir.Stopped) (all []raft.LogID) {
 	return all
 }
 
-// startFor returns the newest state from which replay can reach the entry with index last.
+// startFor picks the newest snapshot from which the log can be replayed up to the given index. It returns the ID of the
+// snapshot's last entry, or zero to replay from the empty state.
 func startFor(d *datadir.Stopped, last raft.Index) (raft.LogID, error) {
 	for _, s := range d.Snapshots {
 		if s.Last.Index == last && !s.Mark {
-			return s.Last, nil // the snapshot ends exactly at last, so no log is needed
+			// This snapshot ends exactly at the requested index, so the log is not needed.
+			return s.Last, nil
 		}
 	}
 	if d.LogError != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replay is a state machine without a member, and the applier that feeds it.
+// replay applies log entries to a state machine offline, without running a Raft member.
 type replay struct {
 	*request
 	machine bridge.Printable
@@ -27,8 +27,8 @@ func (r *request) newReplay() *replay {
 // replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
 func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
 	p := r.newReplay()
-	// Call GateOf as a member would. The call tells the machine its member's ID, without which it would not apply old
-	// entries by the rules of an earlier release.
+	// GateOf is called only for its side effect: it gives the state machine its member's ID. The state machine needs
+	// the ID to apply entries from an earlier release in the same way as the real member does.
 	bridge.GateOf(d.Member.ID, p.machine)
 	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
 	if start.Index == 0 {
@@ -45,9 +45,11 @@ func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, err
 	return p, nil
 }
 
-// result is what the applier reports about one entry.
+// result is the outcome of applying one log entry.
 type result struct {
-	at    raft.LogID // where the command has run, which is earlier for a retry in a session
+	// at is the log entry that executed the command. For a retry that a client session has deduplicated, it is the
+	// entry of the first attempt.
+	at    raft.LogID
 	value any
 	err   error
 }

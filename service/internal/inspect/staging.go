@@ -8,11 +8,13 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// stage returns an empty staged backup that never touches the disk. If original is not nil, it must contain the bytes
-// that will be written, and reads are served from it. Otherwise the written bytes are kept in memory.
+// stage returns temporary storage for a backup that is about to be restored, without writing to the disk. If original
+// is nil, written bytes are kept in memory. Otherwise writes are discarded and reads are served from original, which
+// must contain the same bytes.
 func stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
 	files := stagingFS{FS: vfs.ReadOnly(), file: &stagingFile{original: original}}
-	files.file.File, _ = files.FS.Create("") // it discards everything, and never fails
+	// Create can't fail on this read-only file system. It returns a file that discards all writes.
+	files.file.File, _ = files.FS.Create("")
 	store, err := snapshot.Open(files, "backup", snapshot.Options{Cluster: cluster, Group: group, Peer: "inspect"})
 	if err != nil {
 		return nil, err
@@ -20,7 +22,8 @@ func stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.S
 	return store.Stage() // the store holds no resource, so it needs no Close
 }
 
-// stagingFS is a file system in which every name leads to the one file of a staged backup.
+// stagingFS is a fake file system with a single file, which holds the backup being restored. Every path opens that
+// file.
 type stagingFS struct {
 	vfs.FS
 	file *stagingFile
@@ -32,7 +35,8 @@ func (s stagingFS) Create(string) (vfs.File, error)       { return s.file, nil }
 func (s stagingFS) Open(string) (vfs.File, error)         { return s.file, nil }
 func (s stagingFS) OpenRead(string) (vfs.File, error)     { return s.file, nil }
 
-// pageBytes is the size of the pieces in which a backup is kept, so that growing copies little.
+// pageBytes is the size of the chunks in which a backup is stored in memory. Chunks avoid copying the whole backup as
+// it grows.
 const pageBytes = 1 << 20
 
 // stagingFile is a file that is only appended to.

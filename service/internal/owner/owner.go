@@ -48,7 +48,7 @@ func Of(local, remote netip.AddrPort) (uid int, err error) {
 	return 0, errUnlisted
 }
 
-// The columns of a table.
+// These are column indexes in /proc/net/tcp and /proc/net/tcp6.
 const (
 	localColumn  = 1
 	remoteColumn = 2
@@ -60,8 +60,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	local, remote = plain(local), plain(remote)
 	rows := bufio.NewScanner(table)
 	for rows.Scan() {
-		// Skip sockets without an inode. Such a socket is closed, and Linux lists root as its owner. Otherwise a proxy
-		// could pass for root by sending a request and closing at once.
+		// Skip sockets with inode 0. They are closed, and Linux lists root as their owner. If they counted, a proxy
+		// could pose as root by sending a request and closing its socket at once.
 		row := strings.Fields(rows.Text())
 		if len(row) > inodeColumn && row[inodeColumn] != "0" &&
 			isAddress(row[localColumn], local) && isAddress(row[remoteColumn], remote) {
@@ -90,7 +90,7 @@ func isAddress(column string, want netip.AddrPort) bool {
 	return err == nil && ok && plain(netip.AddrPortFrom(ip, want.Port())) == want
 }
 
-// plain normalizes an address for comparison, because an IPv6 socket may have an IPv4 connection.
+// plain normalizes an address for comparison. In particular, it converts an IPv4-mapped IPv6 address to IPv4.
 func plain(a netip.AddrPort) netip.AddrPort {
 	if a.Port() == 0 {
 		return netip.AddrPort{}
