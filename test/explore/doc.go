@@ -1,13 +1,12 @@
-// Package explore searches small groups of the real protocol core exhaustively, breadth first. It has only tests. The
-// simulator samples a few long runs at random, whereas this package tries every short run that a few kinds of step can
-// make up.
+// Package explore is a model checker for the real Raft core. It contains only tests. The simulator samples a few long
+// runs at random, whereas this package tries every short run of a small group, breadth first.
 //
-// A world (worlds_test.go) says how a group begins, and how often each step (steps_test.go) may
-// happen. Every state that the steps reach is checked for safety and for liveness.
+// Each scenario (worlds_test.go) defines the group's initial state, and how often each kind of step (steps_test.go) may
+// happen. Every reachable state is checked for safety and liveness.
 //
-// Two shortcuts make that affordable. States of a member with the same key (key_test.go) count as one, and the exchange
-// between two such states is computed only once (states_test.go). So the search can miss a state, and it plays every
-// finding again without the shortcuts before it reports it.
+// Two shortcuts keep the search affordable. Member states with the same fingerprint (key_test.go) are treated as equal,
+// and the message exchange between two such states is computed only once (states_test.go). The shortcuts are inexact,
+// so the search can miss a state. Every violation is replayed without them before it is reported.
 //
-// docs/internals/SIMULATION.md says how to run it, what is exhausted, and what is left out.
+// docs/internals/SIMULATION.md explains how to run the search, and what it does and does not cover.
 package explore
