@@ -8,15 +8,16 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// alarmsRing is the checker for alarms. An item's alarm fires only once, and never early, by the log's time or by the
-// machines' clocks. It fires on time while there are no faults. The alarm of an acknowledged item fires eventually,
-// despite any elections, moves and restores.
+// alarmsRing names the check of alarms, the replicated timers that some writes set. An alarm must fire at most once,
+// and never early, judged by both log timestamps and the machines' clocks. Without faults it must fire on time. If its
+// write was acknowledged, it must fire eventually, despite elections, replica moves and restores.
 const alarmsRing = "alarms ring"
 
 // alarmSlack is how late an alarm may fire without faults. It allows for a replica move or a leadership transfer.
 const alarmSlack = 3 * time.Second
 
-// checkAlarm is called for each event that a reader or the receiver gets.
+// checkAlarm is called for every event that a consumer receives. If the event reports a fired alarm (a replicated
+// timer), it checks that the alarm was really set, was not early, and was not late without a fault.
 func (r *run) checkAlarm(e typed.Event[Event]) {
 	if e.Key != keys[rung] || r.rings[e.Value.ID] {
 		return
@@ -38,8 +39,8 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 	}
 }
 
-// mayBeCopied reports whether a write may be in a state that was restored or recovered since. The write's alarm may
-// have been overdue at that restore or recovery.
+// mayBeCopied reports whether any restore or forced recovery has run since the write w began. If so, a timer that w has
+// set may fire late, because it may have been overdue already in the restored state.
 func (r *run) mayBeCopied(w *call) bool {
 	return slices.ContainsFunc(names, func(name raft.GroupID) bool {
 		return len(r.judge.records[name].during(w.began, never, restoring, recovery)) > 0
@@ -57,7 +58,8 @@ func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 	var t Tail
 	var silent []int
 	if !r.await(verdictDelay, func() bool {
-		t, _ = r.tail(name, r.anywhere(r.choices)) // after an error, all alarms count as not fired
+		// Ignore the error: t then lists no fired alarms, so the wait continues.
+		t, _ = r.tail(name, r.anywhere(r.choices))
 		silent = filter(due, func(item int) bool { return !slices.Contains(t.Rung, item) })
 		return len(silent) == 0
 	}) {

@@ -13,26 +13,29 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// failuresChangeNothing is the checker for an [Atomic] system. Neither a command that fails halfway nor a trial run
-// may change any replica. The caller gets the command's error, and a command that would panic never enters a log.
+// failuresChangeNothing names the check of the typed.Atomic option. A command that fails halfway must not change any
+// replica, and neither must the dry run that precedes a proposal. The caller must get the command's error, and a
+// command that would panic must never enter a log.
 const failuresChangeNothing = "failures change nothing"
 
-// Atomic is a [Directed] system that can run failing commands. [Traits].Atomic says whether its application has the
-// option typed.Atomic in this history.
+// Atomic is a cluster under test ([Directed]) that can submit commands which fail halfway, to test that they are rolled
+// back. Such commands are sent only if [Traits].Atomic is set.
 type Atomic interface {
 	// Spoil calls [Ledger.Spoil] on the named group. If key is true, it uses an idempotency key, and may retry.
 	Spoil(ctx context.Context, via raft.PeerID, name raft.GroupID, s Spoiler, key bool) error
-	// Audit calls [Ledger.Audit] on the named group.
+	// Audit reads the named group's state for a consistency check, by running the [Ledger.Audit] query through the
+	// given machine.
 	Audit(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) (Audit, error)
 }
 
-// Spoiler is the argument of a command that changes every field of a ledger, and then fails.
+// Spoiler is the argument of [Ledger.Spoil], a command that corrupts the state and then fails, to test that its changes
+// are rolled back.
 type Spoiler struct {
 	Item   int
 	Panics bool
-	// Race, unless it is 0, is the same in two commands that are sent at once. The first command to be applied succeeds
-	// without adding an item, and makes the second fail. So the second command usually passes its trial run, and fails
-	// only after it is committed.
+	// Race, if not 0, pairs two concurrent commands that have the same value. The one applied first succeeds without
+	// adding an item, and makes the other fail. The loser has usually passed the dry run before its proposal, so this
+	// tests a failure after commit.
 	Race int
 }
 
@@ -42,7 +45,8 @@ var ErrSpoiled = errors.New("the command has failed halfway")
 // buckets is the number of keys of Ledger.Sums.
 const buckets = 4
 
-// Spoil adds an item, damages what was there before, and then returns an error or panics.
+// Spoil is a command that tests rollback. It adds an item, corrupts the existing state, and then returns an error or
+// panics.
 func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
 	if s.Race != 0 && s.Race != l.Race {
 		l.Race = s.Race
@@ -61,7 +65,7 @@ func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
 	return struct{}{}, ErrSpoiled
 }
 
-// Audit is the fields of a ledger that must agree with each other.
+// Audit is a copy of the [Ledger] fields that can be checked against each other, to detect a partly applied command.
 type Audit struct {
 	Items  []int
 	Sums   map[int]int
@@ -69,7 +73,8 @@ type Audit struct {
 	Events int
 }
 
-// Audit is a query that returns the ledger's redundant fields, so that a checker can compare them.
+// Audit is a query that returns the items along with their sums and event counts, so that a checker can verify that
+// they are consistent.
 func (l *Ledger) Audit(struct{}) (Audit, error) {
 	return Audit{l.Items, maps.Collect(l.Sums.All()), len(l.Rung), latest(l.Last).Number}, nil
 }
@@ -99,8 +104,8 @@ func (r *run) keepSpoiling(ctx context.Context, d dice) {
 func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	// Don't add the call to a record, because it must not affect any answer. Register only its item, so that the
-	// checkers recognize the item wherever it shows up.
+	// This command must have no visible effect, so leave it out of the group's list of calls. Register only the item
+	// that it writes, so that the checkers recognize that item if it ever appears in a result.
 	c := &call{kind: spoiling, name: name, via: m.ID, began: r.now(), ended: never, item: len(r.judge.writes) + 1}
 	r.judge.writes[c.item], s.Item = c, c.item
 	var err error
@@ -138,8 +143,8 @@ func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
 	}
 }
 
-// checkNothingIsSpoiled audits a group through every machine at the end of a history. It uses stale reads, which go to
-// the machine's own replica if it has one.
+// checkNothingIsSpoiled checks, at the end of a test run, that failed commands have left no trace in the group's state.
+// It does a stale read on every machine, because such a read uses the machine's own replica if there is one.
 func (r *run) checkNothingIsSpoiled(name raft.GroupID, machines []*machine) {
 	for _, m := range machines {
 		r.audit(name, m, node.Stale)

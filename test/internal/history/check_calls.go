@@ -9,20 +9,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file checks the answers that the callers of a [Directed] system get, using only the answers of other callers. A
-// state is a list of items, and each write appends a new item, so an answer shows which writes came before it. The
-// file reports violations of nothingIsLost, doneIsTrue, and the following checkers.
+// This file checks the responses that a cluster's clients get, only by comparing them with each other. A group's state
+// is a list to which each write appends a unique item, so a response shows which writes came before it. Violations are
+// reported under the names below, or as [nothingIsLost] or [doneIsTrue].
 const (
-	// noIsTrue requires that no process, however far behind, answers "no such group" for a name that exists.
+	// noIsTrue names the check that a process never answers "no such group" for a group that exists, however far the
+	// process lags behind.
 	noIsTrue = "no is true"
-	// appliedOnce requires that a state has no duplicate item, no rejected item, and no item of another tenant.
+	// appliedOnce names the check that a group never applies a write twice, and never applies a write that was rejected
+	// or sent to another group.
 	appliedOnce = "applied once"
 )
 
-// judge checks calls. It knows nothing of the system.
+// judge checks that the results of client calls are consistent with each other. It never looks inside the system under
+// test.
 type judge struct {
 	records map[raft.GroupID]record
-	writes  map[int]*call // by item
+	// writes maps each item, the unique number that a write appends to the state, to that write.
+	writes map[int]*call
 	// staleFor is how long after a deletion an isolated process may still serve stale reads of the group.
 	staleFor time.Duration
 	Excuse   func(checkers.Excuse, bool) bool
@@ -33,7 +37,8 @@ func (j *judge) failf(checker, format string, args ...any) {
 	j.failures = append(j.failures, Failure{checker, fmt.Sprintf(format, args...)})
 }
 
-// check compares a call that has just ended with the calls that have ended before.
+// check verifies that the result of b, a client call that has just returned, is consistent with the earlier calls to
+// the same group.
 func (j *judge) check(b *call) {
 	r := j.records[b.name]
 	if b.hasState() {
@@ -84,8 +89,8 @@ func (j *judge) checkItems(r record, b *call) {
 	}
 }
 
-// checkOneHistory checks that of two states of one group, stale or not, one is a prefix of the other. Only a restore
-// or a forced recovery may fork a group's history.
+// checkOneHistory compares the lists of items that two calls got from the same group. One list must be a prefix of the
+// other, even for stale reads, unless there was a restore or a forced recovery.
 func (j *judge) checkOneHistory(r record, a, b *call) {
 	if related(a.items, b.items) && !extends(a.items, b.items) && !extends(b.items, a.items) &&
 		len(r.during(0, b.ended, restoring)) == 0 && !j.recovered(r, 0, b.ended) {
@@ -97,14 +102,16 @@ func (j *judge) recovered(r record, from, to time.Duration) bool {
 	return j.Excuse(checkers.LostMajority, len(r.during(from, to, recovery)) > 0)
 }
 
-// restores reports whether items can be the result of a restore between from and to.
+// restores reports whether a restore in the given time range could explain the observed items. For that, they must
+// start with all items that were acknowledged before the backup was taken.
 func (j *judge) restores(r record, from, to time.Duration, items []int) bool {
 	return slices.ContainsFunc(r.during(from, to, restoring), func(c *call) bool {
 		return extends(items, j.records[c.source.name].acknowledged(c.source))
 	})
 }
 
-// checkKept checks that b has all items of a. Here and in the checks below, call b began after call a had succeeded.
+// checkKept checks that no write was lost between two calls: the later call (b) must return every item that the earlier
+// call (a) returned. Here and in the checks below, the earlier call has succeeded before the later call began.
 
 func (j *judge) checkKept(r record, a, b *call) {
 	if extends(b.items, a.items) ||
@@ -139,11 +146,13 @@ func (j *judge) checkDeleted(r record, a, b *call) {
 	}
 }
 
-// checkRestored checks the state b after the restore a. It must have every item that was acknowledged before the
-// backup, and no item that was written between the backup and the restore.
+// checkRestored checks the state that a call (b) has seen after a restore (a). The state must contain every write that
+// was acknowledged before the backup, and no write that was made between the backup and the restore.
 func (j *judge) checkRestored(r record, a, b *call) {
 	if len(r.resets(a.began, b.ended)) > 1 {
-		return // another deletion, restore or recovery may have replaced the state
+		// Skip the check, because a deletion, a forced recovery or a second restore may have replaced the restored
+		// state.
+		return
 	}
 	discarded := func(item int) bool {
 		w := j.writes[item]

@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// doneIsTrue is the checker for successful commands. When a command returns nil, the groups are as the manual says:
+// doneIsTrue names the check that an operator command which reports success has had its documented effect:
 //
 //   - A drained machine has no vote, and gets none until a command ends the drain.
 //   - A deleted group acknowledges no write.
 //   - A moved replica has moved, and a rebalance has left nothing to clean up.
 //
-// Other commands and faults may undo the last condition at once, so it is checked only in their absence.
+// Moves and rebalances are checked only if no other command or fault could have undone their effect.
 const doneIsTrue = "done is true"
 
 func (r *run) checkDone(c *command) {
@@ -21,7 +21,8 @@ func (r *run) checkDone(c *command) {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
 	case Delete, DeleteByAPI:
-		if !r.Directed { // a Directed system's deletions are checked in check_calls.go
+		// For a self-managing cluster (r.Directed), check_calls.go checks deletions instead.
+		if !r.Directed {
 			c.group.deleted = true
 			r.checkDeletionsLast()
 		}
@@ -54,8 +55,9 @@ func (r *run) checkDrained(c *command, m *machine) {
 	}
 }
 
-// hidesLostReplica reports whether the known limit in docs/internals/HOSTS.md applies: a process that has lost its
-// disk does not know its groups, so a drain misses a group whose other voters do not answer.
+// hidesLostReplica reports whether draining machine m may have overlooked its membership in g. A machine that has lost
+// its disk no longer knows its groups, so the drain can learn of g only from the other voters, which may not have
+// answered. docs/internals/HOSTS.md documents this limitation.
 func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 	silent := func(p raft.Peer) bool {
 		other := r.machine(p.ID)
@@ -65,9 +67,9 @@ func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 		slices.ContainsFunc(g.conf.Voters, silent)
 }
 
-// checkDrainsLast checks that a committed configuration adds no drained machine. Unless the system is unattended, the
-// configuration may add a drained machine as a learner. A move that was planned before the drain may get that far, but
-// must then give up.
+// checkDrainsLast checks that a newly committed configuration does not make a drained machine a voter. Adding it as a
+// learner is tolerated, because a replica move that was planned before the drain may get that far before it aborts. In
+// a group that repairs itself (r.Unattended), even that is a failure.
 func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
 	added := without(g.conf.Voters, before.Voters)
 	if r.Unattended {
@@ -107,7 +109,8 @@ func (r *run) checkRebalanced(c *command) {
 	}
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(c.reopens, func(m *machine) bool { return g.lists(m.ID) }) {
-			continue // the rebalance did not include any machine that knows this group
+			// Skip this group, because the rebalance command was given none of its members' machines.
+			continue
 		}
 		if len(g.conf.Learners) > 0 || g.conf.Joint() {
 			r.failf(doneIsTrue, "a rebalance is done, but %s has an unfinished move: %v", g.name, g.conf)

@@ -9,35 +9,38 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// These checkers cover side effects, that is deliveries and alarms, across copies, restores and deletions of groups.
+// These constants name the checks of side effects: event deliveries and alarms (replicated timers). They verify that
+// side effects stay correct when groups are copied, restored or deleted.
 const (
-	// heldDoesNothing requires that a group which was restored with a hold delivers no event and fires no alarm until
-	// it is released.
+	// heldDoesNothing names the check that a group restored with --hold delivers no events and fires no timers until
+	// the operator releases it.
 	heldDoesNothing = "held does nothing"
-	// historyIsTold requires that events with the same typed.Event.History come from one unforked history of one
-	// group, and that a name has no more histories than its deletions and restores explain.
+	// historyIsTold names the check of the ID in typed.Event.History. Events with the same ID must belong to a single
+	// sequence from a single group. The ID for a group name may change at most once per deletion or restore.
 	historyIsTold = "history is told"
-	// deletionDelivers requires that a deletion that was not told to discard events succeeds only after the events of
-	// all acknowledged writes were delivered.
+	// deletionDelivers names the check that deleting a group loses no events. The deletion may succeed only after the
+	// events of all acknowledged writes were delivered, unless the operator chose to discard them.
 	deletionDelivers = "a deletion delivers"
 )
 
-// effects is the state of the receiver to which a [Directed] system delivers its events.
+// effects is the state of the fake external consumer to which the cluster under test delivers its events.
 type effects struct {
 	downUntil time.Time
-	// held is the name of the group that is certainly on hold, or empty.
+	// held is the name of a group that was restored with its side effects suspended (--hold), and has not been released
+	// yet. It is empty if there is none.
 	held      raft.GroupID
 	items     map[int]bool // the items whose events were delivered
 	histories map[string]*eventHistory
 }
 
-// eventHistory has the events that were sent with one typed.Event.History.
+// eventHistory records the delivered events that have the same ID in their typed.Event.History field.
 type eventHistory struct {
 	name raft.GroupID
 	ids  map[int]uint64 // maps Event.Number to Event.ID
 }
 
-// checkSent is called for all events that reach the receiver, also for those that it refuses.
+// checkSent checks that the group is allowed to deliver events, and that these events don't contradict earlier ones. It
+// is called for every delivery attempt, even if the consumer rejects it.
 func (r *run) checkSent(name raft.GroupID, events []typed.Event[Event]) {
 	if name == r.effects.held {
 		r.failf(heldDoesNothing, "%s is held, and delivers %+v", name, events[0])
@@ -64,15 +67,16 @@ func (r *run) checkNewHistory(name raft.GroupID) {
 			count++
 		}
 	}
-	// A forced recovery also starts a new event history, and so may the repair of the members that the recovery has
-	// excluded. So skip the check after a recovery.
+	// Check that the events' History ID has changed at most once per deletion or restore. Skip this after a forced
+	// recovery, because both the recovery and the repair of the excluded members can change the ID.
 	record, now := r.judge.records[name], r.now()
 	if resets := record.resets(0, now); count > 1+len(resets) && len(record.during(0, now, recovery)) == 0 {
 		r.failf(historyIsTold, "%s has had %d histories, with only these calls to explain that: %v", name, count, resets)
 	}
 }
 
-// checkDeletionDelivered checks deletionDelivers after a deletion that waits for deliveries has succeeded.
+// checkDeletionDelivered checks that the events of all acknowledged writes were delivered before the group was deleted.
+// c is a successful deletion that was told to wait for those deliveries.
 func (r *run) checkDeletionDelivered(c *call) {
 	r.Counts["deletions that wait for deliveries"]++
 	record := r.judge.records[c.name]
@@ -87,8 +91,8 @@ func (r *run) checkDeletionDelivered(c *call) {
 	}
 }
 
-// deleteWhileReceiverIsDown takes the receiver down for a while, writes to a group, and starts a deletion that must
-// wait until the write's event is delivered.
+// deleteWhileReceiverIsDown makes the event consumer unavailable for a while, writes to a group, and starts deleting
+// the group. The deletion must wait until the write's event is delivered.
 func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
 	if m := r.anywhere(d); m != nil {
 		r.effects.downUntil = time.Now().Add(d.upTo(4 * time.Second))
@@ -97,14 +101,15 @@ func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
 	return r.startCommandAnywhere(Command{Verb: Delete, Group: name, Deliver: true}, d)
 }
 
-// holdCopy restores a backup with a hold, in place or under another name. The held group takes writes, snapshots and
-// restarts, and is then released.
+// holdCopy restores a backup with its side effects suspended (--hold), under the original name or another one. It
+// checks that they stay suspended across writes, snapshots and restarts, and then resumes them.
 func (r *run) holdCopy(d dice) {
 	if !r.settle() {
 		return
 	}
 	from := r.someName(d)
-	r.effects.downUntil = time.Now().Add(time.Second) // so that the backup has undelivered events
+	// Take the event consumer down briefly, so that the backup contains undelivered events.
+	r.effects.downUntil = time.Now().Add(time.Second)
 	r.writeSome(from, 5, d)
 	if !r.backUp(from, d) {
 		return
@@ -113,7 +118,8 @@ func (r *run) holdCopy(d dice) {
 	name := pick(d, []raft.GroupID{from, pick(d, names)})
 	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
 	if !r.retryCommand(c, 1, d) {
-		return // a failed restore is retried later without the hold
+		// There is nothing more to check, because the failed restore is retried later without Command.Hold.
+		return
 	}
 	r.Counts["holds"]++
 	r.effects.held = name
@@ -142,7 +148,9 @@ func (r *run) release(name raft.GroupID, d dice) {
 	var err error
 	if !r.await(3*verdictDelay, func() bool {
 		via := r.anywhere(d).ID
-		r.disturbed = time.Now() // the alarms that have become due are late
+		// Count this moment as a fault, so that the checker tolerates the lateness of timers that became due while they
+		// were suspended.
+		r.disturbed = time.Now()
 		r.unlocked(func() { err = r.directed.Release(context.Background(), via, name) })
 		return err == nil
 	}) {

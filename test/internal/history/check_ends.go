@@ -10,15 +10,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// everythingEnds is the checker for liveness. Every command returns, and its error names a machine or a group. An
-// unattended group that stays unhealthy reports what it waits for. Once the faults are over and there are enough
-// machines, every group becomes fully healthy: by itself, or after a few rounds of the runbook's commands.
+// everythingEnds names the liveness check. Every operator command must return, and any error must name a machine or a
+// group. A self-repairing group that stays unhealthy must report what it is waiting for. Once the faults have ended and
+// there are enough machines, every group must become fully healthy, either by itself or after a few rounds of the
+// documented repair commands.
 const everythingEnds = "everything ends"
 
 const (
 	// commandLimit is the timeout of a command. It allows the command to time out on each machine in turn.
 	commandLimit = 5 * time.Minute
-	// mendingLimit is the timeout of a repair. It allows an autopilot to declare several machines dead in turn.
+	// mendingLimit is how long the system may take to repair itself. It leaves time to declare several machines dead,
+	// one after another.
 	mendingLimit = 3 * time.Minute
 	maxRounds    = 6
 )
@@ -28,8 +30,8 @@ var (
 	someName   = regexp.MustCompile(`\b[mg]\d+\b`)
 )
 
-// checkFailure checks that a failed command did not run out of time, and that its error names a machine or a group.
-// The parameter cause is the cause of the command's context, or nil.
+// checkFailure checks that a failed command did not time out, and that its error names a machine or a group. cause is
+// the reason why the command's context was canceled, or nil if it wasn't.
 func (r *run) checkFailure(c *command, err, cause error) {
 	switch {
 	case errors.Is(cause, errEndless):
@@ -98,7 +100,8 @@ func (r *run) flaw(g *group) string {
 	if len(used) < min(len(available), r.Voters) && !r.settling {
 		return fmt.Sprintf("%s has voters in %d of %d zones", g.name, len(used), len(available))
 	}
-	if !n.Health().OK() { // the group is fine, so its health verdict must agree
+	// The checks above have found nothing wrong, so the group must also report itself as healthy.
+	if !n.Health().OK() {
 		return fmt.Sprintf("%s is not healthy: %+v", g.name, n.Health())
 	}
 	return ""
@@ -124,7 +127,7 @@ func (r *run) endFaults() {
 	r.addMissingMachines()
 }
 
-// upgradeRest completes an upgrade that has begun.
+// upgradeRest installs the new version on all remaining machines, if a rolling upgrade has begun.
 func (r *run) upgradeRest() {
 	for _, m := range filter(r.machines, (*machine).exists) {
 		if r.upgrading() && m.Version == oldVersion {
@@ -133,7 +136,8 @@ func (r *run) upgradeRest() {
 	}
 }
 
-// checkEverythingEnds ends the faults, and checks that all groups are repaired, automatically or by the runbook.
+// checkEverythingEnds stops injecting faults, and checks that all groups become healthy, either automatically or
+// through the documented repair commands.
 func (r *run) checkEverythingEnds() {
 	r.endFaults()
 	limit := mendingLimit
@@ -156,8 +160,8 @@ func (r *run) checkEverythingEnds() {
 	}
 }
 
-// addMissingMachines adds machines until there are enough for all voters. Unless the system is unattended, it also
-// gives each zone a serving machine, because a drain needs a replacement in the drained machine's zone.
+// addMissingMachines adds machines until there are enough for all voters. In a system with several groups, it also
+// ensures that every zone has a usable machine, because draining a machine needs a replacement in the same zone.
 func (r *run) addMissingMachines() {
 	d := newDice(0, 0)
 	for _, zone := range zones {
@@ -181,9 +185,9 @@ func (r *run) finishRemovals() {
 	}
 }
 
-// followRunbook repeats the runbook's repair commands until all succeed in two rounds in a row, and reports whether
-// the last round succeeded. It takes two rounds because a rebalance that refills or readdresses a process leaves the
-// moves to the next rebalance.
+// followRunbook repeats the documented repair commands until all succeed in two consecutive rounds, and reports whether
+// the last round succeeded. One round is not enough: a rebalance that restores a process's lost replicas or updates its
+// address leaves the actual balancing to the next rebalance.
 func (r *run) followRunbook() bool {
 	clean := 0
 	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {
@@ -208,7 +212,8 @@ func (r *run) followRunbook() bool {
 	return clean > 0
 }
 
-// remains describes the first problem that is left at the end of a history, or returns "".
+// remains describes the first problem that is still unrepaired at the end of a test run, or returns "" if there is
+// none.
 func (r *run) remains() string {
 	r.observe()
 	for _, g := range r.live() {
@@ -220,7 +225,7 @@ func (r *run) remains() string {
 		}
 	}
 	if r.Directed {
-		return r.directoryFlaw() // see also checkEnd
+		return r.directoryFlaw()
 	}
 	for _, g := range filter(r.groups, func(g *group) bool { return g.doomed }) {
 		reused := slices.ContainsFunc(r.live(), func(other *group) bool { return other.name == g.name })

@@ -1,12 +1,13 @@
 package history
 
-// foundedOnce requires that no group is bootstrapped twice. A [Directed] system may abandon a bootstrap and try
-// another group ID, but no group ID ever has two life IDs. And until a name is deleted or restored, all its writes go
-// to one group ID.
+// foundedOnce names the check that no group is bootstrapped twice. Each bootstrap picks a random life ID, so a group ID
+// must never appear with two life IDs. A cluster may abandon a bootstrap and retry under a new group ID. But all writes
+// to one group name must reach the same group ID, until that name is deleted or restored.
 const foundedOnce = "founded once"
 
-// groupWithID returns the group of a replica that has applied a configuration with the given life ID. If the group is
-// known with another life ID, it reports a failure and returns nil.
+// groupWithID returns the group to which a replica belongs. life is the random ID from the group's bootstrap, as the
+// replica knows it. If it differs from the ID seen before, the group was bootstrapped twice, so groupWithID reports a
+// failure and returns nil.
 func (r *run) groupWithID(at replica, life uint64) *group {
 	g := r.byID[at.group]
 	if g == nil {
@@ -19,7 +20,8 @@ func (r *run) groupWithID(at replica, life uint64) *group {
 	return g
 }
 
-// noteServed records which group ID a name has, by looking up where the acknowledged write c was applied.
+// noteServed records which Raft group currently serves the name that clients use. It learns this from the group that
+// has applied the acknowledged write c.
 func (r *run) noteServed(c *call) {
 	g := r.arrived[c.item]
 	if g == nil || len(r.judge.records[c.name].resets(c.began, c.ended)) > 0 {

@@ -20,7 +20,8 @@ func (r *run) checkNothingIsLost() {
 		for _, p := range g.conf.Members() {
 			commands, ok := r.read(g, p.ID)
 			if !ok {
-				continue // checkEverythingEnds reports that
+				// Skip a member that can't be read. The liveness check, checkEverythingEnds, reports it.
+				continue
 			}
 			if read++; read == 1 {
 				first = commands

@@ -8,13 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// membersRun requires that no member fails unless the history makes it panic, and that every machine boots unless its
-// program is too old for a group. A machine that was rolled back to the old version must still boot, provided that it
-// has always shared a group with a machine that was not upgraded.
+// membersRun names the check that members don't fail unexpectedly. Only two failures are allowed: a panic that the test
+// has injected, and a refusal to start because the program is too old for a group. That refusal is not allowed after a
+// safe downgrade, in which the machine has always shared a group with a machine that was never upgraded.
 const membersRun = "members run"
 
-// trackUpgrades clears mayRevert on the machines that can no longer be rolled back safely. It is called when a machine
-// is upgraded, when a group is deleted, and for each committed configuration.
+// trackUpgrades records which machines can no longer be downgraded safely to the old version. It is called when a
+// machine is upgraded, when a group is deleted, and for each committed configuration.
 func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 	lags := func(p raft.Peer) bool { return !r.machine(p.ID).upgraded }
 	for _, m := range r.machines {
@@ -22,7 +22,8 @@ func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 			return g.lists(m.ID) && slices.ContainsFunc(g.conf.Members(), lags)
 		})
 	}
-	if changed != nil && changed.conf.Version == newVersion { // the group's version may have risen before the new member joined
+	// A machine that joins a group which already uses the new version can no longer be downgraded.
+	if changed != nil && changed.conf.Version == newVersion {
 		for _, p := range without(changed.conf.Members(), before.Members()) {
 			r.machine(p.ID).mayRevert = false
 		}

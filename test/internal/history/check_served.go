@@ -8,11 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// everyMachineServes requires that, without faults, each machine of a [Directed] system accepts writes for each name,
-// or answers that there is no such group. A broken tenant or a single cut link must not affect any other group.
+// everyMachineServes names the check that, without faults, every machine of a cluster accepts writes for every group,
+// or answers that the group does not exist. Neither a single cut link nor one group's crashing state machine may affect
+// the other groups.
 const everyMachineServes = "every machine serves"
 
-// checkServed writes to every name through each machine, to check everyMachineServes. It returns the names that exist.
+// checkServed writes to every group name through each machine, and checks that the write succeeds or fails with "no
+// such group". It returns the names of the groups that exist.
 func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 	for _, name := range names {
 		for _, m := range machines {
@@ -34,9 +36,9 @@ func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 	return slices.Compact(served)
 }
 
-// noTraceIsLeft requires that, in the end, the directory group lists exactly the names that are served, on every
-// machine. No machine may store any other group, such as a deleted group or an abandoned bootstrap. And each replica
-// has all acknowledged items.
+// noTraceIsLeft names the check for leftovers at the end of a test run. On every machine, the cluster's catalog must
+// list exactly the groups that serve clients. No machine may store any other group, such as a deleted or half-created
+// one. Every replica must have all acknowledged writes.
 const noTraceIsLeft = "no trace is left"
 
 func (r *run) checkEnd() {
@@ -66,7 +68,8 @@ func (r *run) checkEnd() {
 	}
 }
 
-// trace describes the first violation of noTraceIsLeft, or returns "".
+// trace describes the first machine that still stores an obsolete group, or whose list of groups differs from the
+// served names. It returns "" if there is none.
 func (r *run) trace(machines []*machine, served []raft.GroupID) string {
 	for _, m := range machines {
 		for _, id := range r.directed.Stored(m.ID) {

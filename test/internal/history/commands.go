@@ -11,16 +11,18 @@ import (
 type command struct {
 	Command
 	began time.Time
-	// alone is true if no other command, and no directory group, can have had an effect while this command ran.
+	// alone is true if nothing else can have changed the groups while this command ran: neither another command nor the
+	// cluster's automatic repairs.
 	alone bool
 	// group is the group that the command names, or nil.
 	group *group
-	// reopens are the machines whose drains the command may end.
+	// reopens lists the machines that this command may put back into use, even if they were drained of replicas before.
 	reopens []*machine
 
-	// call is the recorded call, if the command is for a name of a [Directed] system.
+	// call records this command for the consistency checks of client calls. It is set only if the command addresses a
+	// cluster's group by name.
 	call *call
-	// ends are the groups that have had that name, and that the command deletes or replaces.
+	// ends lists the groups that the command deletes or replaces: those that have had the name in Command.Group.
 	ends []*group
 }
 
@@ -99,7 +101,9 @@ func (r *run) startCommand(c Command, d dice) bool {
 	if d.oneIn(4) && !r.Directed {
 		c.Hesitation = d.upTo(8 * time.Second)
 	}
-	if c.Named == nil { // an operator keeps the address of a lost machine until it is drained
+	// By default, give the command the addresses of all machines. Like a real operator, include a lost machine until it
+	// has been drained.
+	if c.Named == nil {
 		c.Named = ids(filter(r.machines, func(m *machine) bool { return !m.gone || !m.drained }))
 	}
 	var interruption time.Duration
@@ -111,8 +115,8 @@ func (r *run) startCommand(c Command, d dice) bool {
 	return true
 }
 
-// begin registers a command, and records the effects that it may have from now on. If c.Named is nil, the command
-// talks to all machines that exist.
+// begin registers a command that is about to run, and marks the machines and groups that it may change, so that the
+// checkers expect those changes. If c.Named is nil, the command contacts all existing machines.
 func (r *run) begin(c Command) *command {
 	if c.Named == nil {
 		c.Named = ids(filter(r.machines, (*machine).exists))
@@ -130,7 +134,8 @@ func (r *run) begin(c Command) *command {
 	}
 	for _, g := range r.groups {
 		if g.alias == c.Group {
-			own.group = g // the last match is the newest group of that name
+			// Keep searching, because names are reused, and the last match is the newest group.
+			own.group = g
 		}
 	}
 	switch c.Verb {

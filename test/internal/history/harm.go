@@ -13,7 +13,8 @@ import (
 
 // holding is the state of a machine's replica of a group when the machine last ran.
 type holding struct {
-	conf   raft.Configuration // may be uncommitted
+	// conf is the replica's latest configuration, which may be uncommitted.
+	conf   raft.Configuration
 	failed bool
 }
 
@@ -42,8 +43,8 @@ func (r *run) withDirectory(groups []*group) []*group {
 	return append(slices.Clone(groups), r.directory)
 }
 
-// newer reports whether a is a later configuration of a group than b. It compares recoveries first, because a forced
-// recovery may go back to an earlier index.
+// newer reports whether configuration a is more recent than b. A configuration from a later forced recovery always
+// wins, because such a recovery can go back to a lower log index.
 func newer(a, b *raft.Configuration) bool {
 	if a.Recovery != b.Recovery {
 		return b.Recovery.Less(a.Recovery)
@@ -63,21 +64,23 @@ func (r *run) possibleConfigs(g *group) []raft.Configuration {
 	return list
 }
 
-// vote identifies one incarnation of a replica, that is one data directory that may vote in a group.
+// vote identifies a replica together with its incarnation, the random ID of its data directory. A replica whose disk
+// was wiped is therefore a different voter.
 type vote struct {
 	replica
 	incarnation uint64
 }
 
-// hasVote reports whether a voter has not failed, and still has the data of the incarnation that c records.
+// hasVote reports whether p can still vote under configuration c: it has not failed, and it still has the data
+// directory whose ID is recorded in c.
 func (r *run) hasVote(g *group, c *raft.Configuration, p raft.Peer) bool {
 	m, v := r.machine(p.ID), vote{replica{p.ID, g.name}, c.Incarnation(p.ID)}
 	h, holds := m.holdings[g]
 	return !m.gone && holds && !h.failed && v.incarnation != 0 && !r.lostVotes[v]
 }
 
-// keepsMajority reports whether a group has a majority of voters with their data even without the victims. If running
-// is true, those voters must also be running and reachable.
+// keepsMajority reports whether a majority of g's voters would still have their data if the victim machines were lost.
+// If running is true, those voters must also be up and reachable.
 func (r *run) keepsMajority(g *group, running bool, victims []*machine) bool {
 	for _, c := range r.possibleConfigs(g) {
 		stays := func(p raft.Peer) bool {
@@ -94,7 +97,8 @@ func (r *run) keepsMajority(g *group, running bool, victims []*machine) bool {
 	return true
 }
 
-// endangeredGroup returns a group that can't afford to lose the victims, or nil.
+// endangeredGroup returns a group that might lose its majority if the victim machines were lost, or nil if there is
+// none.
 func (r *run) endangeredGroup(running bool, victims ...*machine) *group {
 	r.observe()
 	for _, g := range r.withDirectory(r.groups) {
@@ -110,8 +114,8 @@ func (r *run) endangeredGroup(running bool, victims ...*machine) *group {
 	return nil
 }
 
-// awaitSafeToLose waits until every group can afford to lose the victims permanently, and reports whether that
-// happened within verdictDelay. Unless the system is [Directed], the remaining majority must also be running.
+// awaitSafeToLose waits until every group would keep a majority if the victim machines were destroyed. It returns false
+// on a timeout. That majority must also be running, except in a self-managing cluster ([Directed]).
 func (r *run) awaitSafeToLose(victims ...*machine) bool {
 	safe := func() bool {
 		return (r.Directed || time.Since(r.harmed) >= verdictDelay) && r.endangeredGroup(!r.Directed, victims...) == nil
@@ -133,12 +137,15 @@ func (r *run) wipe(m *machine) {
 	}
 	r.system.Wipe(m.ID)
 	m.wiped, m.mayRevert, m.holdings = true, false, nil
-	if r.Directed { // a wiped machine counts as a new process
+	// A self-managing cluster treats a wiped machine as a new process, so forget that the machine was drained or
+	// retired.
+	if r.Directed {
 		m.drained, m.retiredForSure, m.reopenedUntil = false, false, time.Now()
 	}
 }
 
-// Excuse returns applies. If that is true, it records in Counts that the history has used the excuse.
+// Excuse records that the test run has relied on e, a known exception to a guarantee, if the exception applies. It
+// returns its boolean argument, so that it can be used in a condition.
 func (r *run) Excuse(e checkers.Excuse, applies bool) bool {
 	if applies {
 		r.Counts["excused: "+e.String()] = 1

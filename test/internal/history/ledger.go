@@ -9,23 +9,25 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Ledger is the state of a group of a [Directed] system. Some items set an alarm, and each item and each fired alarm
-// is an event of a feed. Ring does not check that an alarm is due, so that the checkers see early calls.
+// Ledger is the state machine of each group in a cluster under test. It is a list of numbers (items) to which clients
+// append. Some items set an alarm, which is a replicated timer. Every appended item and every fired alarm publishes an
+// event. [Ledger.Ring] does not check that an alarm is due, so that the checkers notice if it is called early.
 type Ledger struct {
 	Items []int `codec:",small"`
-	// Pending are the items whose alarms have not fired yet, the earliest first.
+	// Pending lists the items whose timers have not fired yet, ordered by due time.
 	Pending []Event `codec:",small"`
 	Rung    []int   `codec:",small"`
-	// Sums has the sums of the items by their remainder modulo buckets; see check_atomic.go.
+	// Sums[k] is the sum of all items for which item%buckets == k. It is redundant, so that check_atomic.go can detect
+	// a partly applied command.
 	Sums typed.Map[int, int]
-	// Race is the latest Spoiler.Race.
+	// Race is the last nonzero [Spoiler].Race that was applied. A second command with the same value fails on purpose.
 	Race int
-	// Last has the latest event of each key.
+	// Last has the latest event of each of the two kinds: an item was added, or a timer has fired.
 	Last   [2]Event
 	Events typed.Log[Event]
 }
 
-// The keys of events.
+// These are the two kinds of event: an item was added, or an item's timer has fired (rung).
 const (
 	added = iota
 	rung
@@ -33,30 +35,31 @@ const (
 
 var keys = [...]string{added: "added", rung: "rung"}
 
-// Event is an item that was added, or whose alarm has rung.
+// Event reports that an item was appended to a [Ledger], or that the item's timer has fired.
 type Event struct {
 	Item int
 	// Due is the time of the item's alarm, or zero if it has none.
 	Due time.Time
-	// Items is the number of items in the ledger at this event.
+	// Items is the length of Ledger.Items when the event was published.
 	Items int
 	// Number is the event's position among the events of all keys, from 1.
 	Number int
-	// ID is a hash of all events up to this one. Prev has the ID of the previous event of each key.
+	// ID is a hash of all events up to and including this one. Prev has the ID of the preceding event of each kind
+	// (item added, timer fired).
 	ID   uint64
 	Prev [2]uint64
-	// After is the ID of the event just before.
+	// After is the ID of the event that directly precedes this event.
 	After uint64
 }
 
-// A ledger's feed keeps at least keptEvents events, and only a few more.
+// These constants size the event log of a [Ledger], so that it retains at least keptEvents events, and only a few more.
 const (
 	keptEvents    = 8
 	maxEventBytes = 180
 )
 
-// delayOf returns how long after it was added an item's alarm is due, or 0 if the item has no alarm. Some delays are
-// longer than it takes to replace a voter.
+// delayOf returns the duration of the timer that is set when the item is added, or 0 if the item sets no timer. Some
+// timers run for longer than it takes to replace a voter.
 func delayOf(item int) time.Duration {
 	if item%5 != 0 {
 		return 0
@@ -64,7 +67,7 @@ func delayOf(item int) time.Duration {
 	return time.Second + time.Duration(item/5*7%24)*time.Second
 }
 
-// Add is the command of the clients.
+// Add is the write command that the test's clients send. It appends an item, and returns all items.
 func (l *Ledger) Add(e raft.Entry, item int) ([]int, error) {
 	l.Items = append(l.Items, item)
 	sum, _ := l.Sums.Get(item % buckets)
@@ -87,7 +90,8 @@ func (l *Ledger) Next() time.Time {
 	return l.Pending[0].Due
 }
 
-// Ring fires the first pending alarm. If there is none, it fires the last alarm again, which the checkers detect.
+// Ring fires the earliest pending timer. It should never be called when none is pending. If it is, it fires the
+// previous timer again, so that the checkers see a duplicate.
 func (l *Ledger) Ring(e raft.Entry) {
 	event := l.Last[rung]
 	if len(l.Pending) > 0 {
@@ -111,12 +115,13 @@ func latest(last [2]Event) Event {
 	return slices.MaxFunc(last[:], func(a, b Event) int { return cmp.Compare(a.Number, b.Number) })
 }
 
-// Tail describes the end of a ledger's feed. Readers start from it, and the final checks compare with it.
+// Tail describes the current end of a [Ledger]'s event log. Event readers use it as their starting point, and the final
+// checks use it as the expected end.
 type Tail struct {
 	Cursor typed.Cursor
 	Last   [2]Event
 	Rung   []int
 }
 
-// Tail is a query that returns the end of the feed.
+// Tail is a read-only query that returns the current end of the ledger's event log.
 func (l *Ledger) Tail(struct{}) (Tail, error) { return Tail{l.Events.End(), l.Last, l.Rung}, nil }

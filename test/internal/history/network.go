@@ -27,7 +27,7 @@ func (r *run) setLinks(bad bool, link func(from, to *machine) transport.Link) {
 	}
 }
 
-// between returns the flawed links between two machines.
+// between returns the network links between two machines, in either direction, that have injected faults.
 func (r *run) between(a, b *machine) (links []transport.Link) {
 	for _, ends := range [][2]*machine{{a, b}, {b, a}} {
 		if l, flawed := r.flawed[ends]; flawed {
@@ -107,12 +107,14 @@ func (r *run) freeze(d dice) bool {
 	})
 	r.pause(late / 2)
 	r.healLinks()
-	m.changed = m.changed.Add(late) // the last delayed message is in flight for that long
+	// Treat the machine as disturbed until its last delayed message has arrived.
+	m.changed = m.changed.Add(late)
 	return true
 }
 
-// cutOneLink cuts a single link of a healthy cluster, preferably between two leaders, or between the directory group's
-// leader and a new machine. Every machine must still serve every group, even a machine that joins meanwhile.
+// cutOneLink cuts one network link of a healthy cluster, and checks that every machine still serves every group, even a
+// machine that joins meanwhile. It prefers a link from the leader of the cluster's catalog (the directory group) to
+// another group's leader or to a new machine.
 func (r *run) cutOneLink(d dice) bool {
 	if !r.settle() {
 		return false

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// probeIsTrue is the checker for the readiness probe of a [Directed] system. The operations in this file rely only on
-// that probe: they take one machine after the other down, as soon as all are ready. No group may lose its majority,
-// and all machines must become ready in time.
+// probeIsTrue names the check that a cluster's readiness probe is enough to drive a rolling restart. The operations in
+// this file take the next machine down as soon as all machines report ready. No group may lose its majority as a
+// result, and all machines must become ready in time.
 const probeIsTrue = "the probe is true"
 
 // awaitProbes returns at the first moment when all machines are ready.
@@ -27,8 +27,8 @@ func (r *run) awaitProbes() bool {
 	return false
 }
 
-// roll calls do for each machine in random order, each time after all machines are ready. It reports whether it
-// finished.
+// roll performs a rolling operation. For each machine, in random order, it waits until all machines report ready, and
+// then runs the callback. It reports whether it got through all machines.
 func (r *run) roll(d dice, do func(*machine)) bool {
 	all := filter(r.machines, (*machine).serves)
 	d.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -47,7 +47,8 @@ func (r *run) roll(d dice, do func(*machine)) bool {
 	return true
 }
 
-// replaceByProbe gives each machine an empty disk, as when they are installed again.
+// replaceByProbe simulates a rolling reinstall. It restarts each machine with an empty disk, as soon as all readiness
+// probes pass.
 func (r *run) replaceByProbe(d dice) bool {
 	return r.settle() && r.roll(d, func(m *machine) {
 		r.halt(m, d.oneIn(2))
@@ -56,7 +57,8 @@ func (r *run) replaceByProbe(d dice) bool {
 	})
 }
 
-// upgradeByProbe restarts each machine with the new version, and checks that all unbroken groups reach that version.
+// upgradeByProbe performs a rolling upgrade, paced by the readiness probes. It checks that every group reaches the new
+// version, except a group that the test has broken on purpose.
 func (r *run) upgradeByProbe(d dice) bool {
 	if r.broken == nil && !r.settle() || !r.roll(d, func(m *machine) { r.install(m, newVersion) }) {
 		return false

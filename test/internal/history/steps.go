@@ -7,27 +7,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Stepped is a [Directed] system that can crash in the middle of its work. What counts as a step is
-// up to it.
+// Stepped is a cluster under test that can crash a machine at a chosen step of an operation. The implementation defines
+// what counts as a step.
 type Stepped interface {
 	Directed
-	// CrashAt silences the victim at exactly the given step, where the next step is 1, and then sends a description of
-	// that step on the channel. Step 0 cancels the crash.
+	// CrashAt schedules a simulated crash of the victim machine, the given number of steps from now (1 is the next
+	// step). When the crash happens, the returned channel receives a description of that step. Passing 0 cancels a
+	// scheduled crash.
 	CrashAt(victim raft.PeerID, step int) <-chan string
 }
 
-// Crash describes a history with one command, during which the directory group's leader is killed.
+// Crash describes a test that runs one operator command, and meanwhile kills the leader of the directory group, which
+// manages the cluster's other groups.
 type Crash struct {
-	Verb Verb // Create, Delete, or Drain for a move
+	// Verb is the command to run: Create, Delete or Drain. Drain is used to make the cluster move a replica.
+	Verb Verb
 	Step int
-	// Own is true if the command goes through that leader, or drains it. Otherwise it concerns another machine.
+	// Own is true if the command is sent through, or drains, the leader that will be killed. Otherwise the command uses
+	// another machine.
 	Own bool
-	// Returns is true if the leader restarts before it is declared dead. Otherwise it is lost permanently.
+	// If Returns is set, the killed leader restarts before the cluster declares it dead. Otherwise it never comes back.
 	Returns bool
 }
 
-// PlayCrash plays a crash on six machines in three zones. The count "crashes" is 0 if the command took fewer than
-// c.Step steps. Call it in virtual time.
+// PlayCrash runs the crash test c on six machines in three zones. If the command finishes in fewer than c.Step steps,
+// nothing crashes, and Counts["crashes"] is 0 in the result. PlayCrash must run in virtual time.
 func PlayCrash(c Crash, open func(Program) System) Result {
 	r := newRun(uint64(c.Step), open)
 	r.mu.Lock()
@@ -92,5 +96,6 @@ func (r *run) crash(c Crash, d dice) {
 	r.pause(d.upTo(8 * time.Second))
 }
 
-// aftermath is how long a crash may still happen after the command has returned, to cover the system's cleanup steps.
+// aftermath is how long a scheduled crash stays armed after the command has returned, so that it can also hit the
+// system's background cleanup.
 const aftermath = 2 * time.Second

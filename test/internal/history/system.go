@@ -1,13 +1,14 @@
-// Package history tests the automation that acts for an operator, as the simulator tests the protocol. From a seed it
-// generates a history: machines are added, removed and moved, and they fail, while commands are given, interrupted and
-// run concurrently. It plays that history on real members in virtual time, and checks the manual's guarantees.
+// Package history runs randomized tests of automated operations, such as draining and rebalancing machines. From a seed
+// it generates a scenario, called a history. In it, machines are added, removed, moved and crashed, while operator
+// commands run concurrently and get interrupted. The scenario runs on real members in virtual time, and is checked
+// against the guarantees in the manual.
 //
-// The package has three separate parts. The operations (listed in operations.go) know a [System] only by its
-// interface. Each checker (check_*.go) checks one guarantee, using the answers that callers got and the machines' real
-// state, but never the system's own health verdict. The tests implement the systems.
+// There are three separate parts. The operations (operations.go) act on the deployment under test only through the
+// [System] interface. Each checker (check_*.go) verifies one guarantee from the clients' results and the machines' real
+// state, and never trusts the system's own health report. The tests provide the implementations of System.
 //
-// A seed fixes the operations and their pauses. It does not fix the order of goroutines or the
-// members' random timeouts, so a failure may need several runs to show again.
+// A seed determines the operations and the pauses between them. It does not determine goroutine scheduling or the
+// members' random timeouts, so reproducing a failure may take several runs.
 package history
 
 import (
@@ -27,7 +28,7 @@ import (
 type System interface {
 	// Traits is asked once, before the first machine boots.
 	Traits() Traits
-	// Network returns what connects the members. The history delays and cuts its links.
+	// Network returns the simulated network between the members, so that the test can delay and cut its links.
 	Network() *transport.Network
 
 	// Boot starts the process of a machine, with whatever its disk has.
@@ -43,34 +44,38 @@ type System interface {
 
 	// Member returns the member of a group on a machine, or nil.
 	Member(raft.PeerID, raft.GroupID) *node.Node
-	// Holds reports whether a machine runs, and has data of a group.
+	// Holds reports whether the given machine is running and stores data of the given group.
 	Holds(raft.PeerID, raft.GroupID) bool
-	// Obstacle returns what a running machine of an unattended system says that it waits for.
+	// Obstacle returns a running machine's explanation of what is blocking automatic repair, or "" if it gives none. It
+	// is used if [Traits].Unattended is set.
 	Obstacle(raft.PeerID) string
 }
 
 // Traits says which operations a system supports, and which state it must reach.
 type Traits struct {
-	// Unattended means that there is one group, which every machine joins, and which repairs itself. The only command
-	// is Drain. If neither Unattended nor Directed is set, there are several groups, and nothing changes without a
-	// command.
+	// Unattended is true if the system is a single group that every machine joins, and that repairs itself without an
+	// operator. Such a system supports only the Drain command. If neither this field nor Directed is set, the system
+	// has several groups, which change only on an operator's command.
 	Unattended bool
-	// Directed means that the system implements [Directed].
+	// Directed is true if the system is a cluster that places and repairs its groups by itself. It must then implement
+	// [Directed].
 	Directed bool
-	// Atomic means that the system implements [Atomic], and uses typed.Atomic in this history.
+	// Atomic is true if the application uses the typed.Atomic option, which rolls back failed commands. The system must
+	// then implement [Atomic].
 	Atomic bool
 	// Voters is the number of voters that each group should have.
 	Voters int
 }
 
-// Program is the application on the machines. A system must run it, so that the checkers see what
-// the members do.
+// Program is the test application that this package provides. The [System] under test must run it on every machine, so
+// that the checkers can observe the members.
 type Program interface {
 	// StateMachine returns the state machine for a member that is about to start.
 	StateMachine(raft.PeerID, raft.GroupID) fsm.StateMachine
 	// Deleted is called when the system has deleted the data of a replica.
 	Deleted(raft.PeerID, raft.GroupID)
-	// Receive is where a [Directed] system delivers the feeds of its groups.
+	// Receive acts as the external consumer of events. A cluster under test calls it to deliver the events that a group
+	// has published.
 	Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error
 }
 
@@ -84,22 +89,28 @@ type Machine struct {
 // Verb is the kind of a [Command].
 type Verb string
 
-// The commands. Each is planned and run, as with raftctl's --yes.
+// These are the operator commands. Each is carried out without asking for confirmation, as with "raftctl --yes".
 const (
-	Drain       Verb = "drain"
-	Retire      Verb = "retire"
-	Rebalance   Verb = "rebalance"
-	Move        Verb = "move-replica"
-	Create      Verb = "create-group"     // sent through the machine From
-	Delete      Verb = "delete-group"     // sent through the machine From in a [Directed] system
-	DeleteByAPI Verb = "Node.DeleteGroup" // called on the member From
+	Drain     Verb = "drain"
+	Retire    Verb = "retire"
+	Rebalance Verb = "rebalance"
+	Move      Verb = "move-replica"
+	// Create creates a group. The request goes to the machine in Command.From.
+	Create Verb = "create-group"
+	// Delete deletes a group. In a cluster ([Directed]), the request goes to the machine in Command.From.
+	Delete Verb = "delete-group"
+	// DeleteByAPI deletes a group by calling the Go API on the machine in Command.From.
+	DeleteByAPI Verb = "Node.DeleteGroup"
 
-	// Only a [Directed] system takes these, through the machine From.
+	// Only a self-managing cluster ([Directed]) supports the following commands. They are sent to the machine in
+	// Command.From.
 	Restore Verb = "restore" // restores the named group, whether it exists or not
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
-	Adopt   Verb = "adopt"       // adopts all groups that the directory group does not list
-	Discard Verb = "Host.Remove" // removes Command.Replica from the machine From
+	// Adopt registers all running groups that are missing from the cluster's catalog.
+	Adopt Verb = "adopt"
+	// Discard removes the replica named by Command.Replica from the machine in Command.From.
+	Discard Verb = "Host.Remove"
 )
 
 // Command is what an operator asks for.
@@ -108,22 +119,26 @@ type Command struct {
 	Group    raft.GroupID
 	From, To raft.PeerID
 	Named    []raft.PeerID // the machines that the operator talks to
-	// Hesitation is the delay between planning the command and running the plan.
+	// Hesitation is how long the command waits between computing its changes and making them. The system may change in
+	// the meantime.
 	Hesitation time.Duration
 	// Flaky makes some requests and answers get lost, and some requests arrive up to [MaxDelay] late.
 	Flaky bool
-	Seed  uint64 // seeds the faults of Flaky
+	// Seed is the random seed for the message losses and delays that the Flaky field enables.
+	Seed uint64
 
 	Replica raft.GroupID // the group ID of the replica to discard
 	Backup  []byte       // the backup to restore
-	source  *call        // the call that returned Backup
+	// source is the recorded client call that took the backup to restore.
+	source *call
 
-	// Hold makes a restore hold the group. Deliver makes the deletion of a [Directed] system wait for deliveries instead
-	// of discarding events. A command that has failed is repeated without them.
+	// Hold makes a restore suspend the group's timers and event deliveries. Deliver makes the deletion of a cluster's
+	// group wait until its pending events are delivered, instead of discarding them. Both are cleared when a failed
+	// command is retried.
 	Hold, Deliver bool
 }
 
-// MaxDelay is how long after the end of a command its last request may arrive.
+// MaxDelay is the longest time that a command's delayed requests may still be in flight after the command has returned.
 const MaxDelay = 5 * time.Second
 
 // String returns the command in one line.
