@@ -12,10 +12,10 @@ import (
 // a read becomes ready, Advance costs one atomic store and one load.
 type Applied struct {
 	applied atomic.Uint64
-	// wanted is the lowest index that a caller waits for, or nobodyWaits.
+	// wanted is the lowest log index that a read is waiting for, or nobodyWaits if no read is waiting.
 	//
-	// Invariant: Add stores wanted and then loads applied; Advance stores applied and then loads
-	// wanted. So at least one of the two sees the other, and no caller is forgotten.
+	// Invariant: no wake-up is lost. Add stores a.wanted before it loads a.applied, and Advance stores a.applied before
+	// it loads a.wanted. If they race, at least one of them sees the other's store, and completes the read.
 	wanted atomic.Uint64
 
 	mu      sync.Mutex
@@ -45,7 +45,7 @@ func (a *Applied) Advance(i raft.Index) {
 	}
 }
 
-// completeDue completes the reads whose index has been applied. The caller must hold a.mu, as it must for updateWanted.
+// completeDue completes the reads whose index has been applied. The caller must hold a.mu.
 func (a *Applied) completeDue() {
 	for len(a.waiting) > 0 && a.waiting[0].Until <= a.Load() {
 		r := heap.Pop(&a.waiting).(*Read)

@@ -6,24 +6,24 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 )
 
-// Awaits tells the log writer and the applier whether to wake the member's event loop when they make progress. Most
-// finished writes of a leader, and most applied entries, require no action. Such progress is only stored, and the loop
-// picks it up when it next runs.
+// Awaits avoids needless wake-ups of the member's event loop. Most finished log writes of a leader, and most applied
+// entries, require no action. The log writer and the applier therefore store their progress, and then ask
+// [Awaits.Written] or [Awaits.Applied] whether to wake the loop.
 //
-// Invariant: no wake-up is lost. The writer or applier first stores its progress, and then calls [Awaits.Written] or
-// [Awaits.Applied]. Each loop iteration first calls [Awaits.All], and then loads the progress. So if an iteration
-// misses the progress, the writer's or applier's call comes after Awaits.All. That call returns true while the
-// iteration is running. Afterwards it returns true if the iteration ended up waiting for such progress.
+// Invariant: no needed wake-up is lost. Each iteration of the loop enables all wake-ups ([Awaits.All]) before it loads
+// the progress. Only at its end does it disable the wake-ups that it does not need. So progress that arrives too late
+// for an iteration wakes the loop again, unless the loop has no use for it yet.
 type Awaits struct{ waiting atomic.Uint32 }
 
-// These bits are set for the kinds of progress that need not wake the member.
+// Each of these bits suppresses wake-ups of the member's event loop: writtenWaits for finished log writes, and
+// appliedWaits for applied entries.
 const (
 	writtenWaits = 1 << iota
 	appliedWaits
 )
 
-// All makes every finished write and applied entry wake the member, until the current iteration of the event loop ends.
-// Call it before reading the iteration's inputs.
+// All enables wake-ups of the event loop for every finished log write and applied entry. The loop must call it at the
+// start of each iteration, before reading its inputs. Unneeded wake-ups are disabled again when the iteration ends.
 func (a *Awaits) All() { a.waiting.Store(0) }
 
 // Written reports whether the log writer must wake the member's event loop when a write has become durable.

@@ -43,7 +43,9 @@ func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	for i := range o.Placed {
 		c.onPlaced(&o.Placed[i], w)
 	}
-	if o.OutcomeUnknown != 0 { // the core may never learn the outcome of these commands
+	// Fail the uncommitted commands of the term o.OutcomeUnknown and earlier terms, because this member may never learn
+	// whether they commit.
+	if o.OutcomeUnknown != 0 {
 		for _, one := range c.placed.removeUncommitted(o.OutcomeUnknown, o.Committed) {
 			one.Refused(raft.Unknown, raft.ErrLeadershipLost)
 		}
@@ -56,7 +58,8 @@ func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	if o.Restore != nil {
 		c.onInstalled(o.Restore.Last)
 	}
-	// A forwarded command may be applied before its log position is known, so the applier must keep results.
+	// Have the applier cache results while any command's log position is unknown. A forwarded command may be applied
+	// before the leader's reply says which entry it is.
 	w.Keep = c.unplaced.len() > 0
 }
 
@@ -74,8 +77,8 @@ func (c *Commands[C]) onPlaced(p *core.Placed, w *apply.Work) {
 	}
 }
 
-// waiterOf returns the command that waits for the committed entry id, or nil. A command that waits for a different
-// entry at the same index can never commit, so it is refused.
+// waiterOf removes and returns the pending command that was appended as the given committed entry, or nil if there is
+// none. It fails other pending commands with the same index, because their entries were overwritten.
 func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	for {
 		at, one, ok := c.placed.next(id.Index)
@@ -90,9 +93,9 @@ func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	}
 }
 
-// onInstalled fails the commands whose entries an installed snapshot has replaced. The snapshot does not show which of
-// those commands were committed. The exception is a command with the same term as the snapshot's last entry: one leader
-// appended both entries, so the snapshot includes the command (§5.3, Log Matching).
+// onInstalled fails the pending commands at the indexes that an installed snapshot covers, because this member will
+// never see their results. If a command has the same term as the snapshot's last entry, its error says that it was
+// committed (§5.3, Log Matching). If it has an earlier term, its outcome is unknown.
 func (c *Commands[C]) onInstalled(last raft.LogID) {
 	for {
 		at, one, ok := c.placed.next(last.Index)
@@ -104,8 +107,8 @@ func (c *Commands[C]) onInstalled(last raft.LogID) {
 		switch {
 		case at.Term == last.Term:
 			one.Refused(raft.Committed, covered)
-		// Terms never decrease along a log, so the snapshot can't include a command with a later term than its last
-		// entry.
+		// The command was not committed. Its term is later than that of the snapshot's last entry, and terms never
+		// decrease along a log.
 		case at.Term > last.Term:
 			one.Refused(raft.NotAppended, raft.ErrLeadershipLost)
 		default:

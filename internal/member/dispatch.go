@@ -16,8 +16,9 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 		m.endTurn(o)
 		return false
 	}
-	// Update the read lease, and start or cancel leader-only work, before sending any message. A message may allow
-	// another member to become leader.
+	// Publish the state of the leader's lease before sending messages. If the lease was given up, a message may let
+	// another member become leader. By then, lease reads and the application's leader-only tasks must have been
+	// stopped.
 	m.Readable.Publish(&o.Readable)
 	m.updateTenure(o)
 	if m.hooks.Output != nil {
@@ -56,8 +57,8 @@ func (m *Member[C]) take(o *core.Output) (found bool) {
 }
 
 func (m *Member[C]) endTurn(last *core.Output) {
-	// Check whether leader-only work may run. That can change without any output of the core, for instance when entries
-	// are applied.
+	// Recheck whether the application's leader-only tasks may run. They wait for the applied index, which can advance
+	// without the Raft core producing any output.
 	m.updateTenure(last)
 	m.discardInstalled()
 	m.finishResets()
@@ -100,7 +101,8 @@ func (m *Member[C]) restoration(last raft.LogID) *apply.Restoration {
 	return &apply.Restoration{Reader: r, Done: func() { m.host.Restored(r) }}
 }
 
-// discardInstalled closes the installed snapshots that the core did not ask to restore.
+// discardInstalled closes the snapshots that were downloaded from other members, but that the Raft core has decided not
+// to restore.
 func (m *Member[C]) discardInstalled() {
 	for _, r := range m.installed.Rest() {
 		m.host.Discard(r)

@@ -58,8 +58,8 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 
 // feedSnapshots reports to the core the snapshots that were taken locally or received from other members.
 func (m *Member[C]) feedSnapshots(now time.Duration, in *Storage) {
-	// Report a new local snapshot to the core. Feed has already reported the applied index, so the snapshot is not
-	// ahead of it.
+	// The Raft core must not see a snapshot that is ahead of its applied index. That can't happen here, because
+	// [Member.Feed] has already passed on the latest applied index.
 	if in.Saved.Last.Index > 0 {
 		m.core.Saved(now, in.Saved)
 		in.Saved = raft.SnapshotMeta{}

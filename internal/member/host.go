@@ -24,7 +24,8 @@ type Host interface {
 
 	// Install fetches a snapshot from another member, and cancels any earlier install.
 	Install(i core.Install)
-	// Restored closes an installed snapshot that the applier is done with. The applier calls it.
+	// Restored closes the reader of a downloaded snapshot. The applier calls it after it has restored or skipped the
+	// snapshot.
 	Restored(r snapshot.Reader)
 	// Discard closes an installed snapshot that is not needed.
 	Discard(r snapshot.Reader)
@@ -36,8 +37,8 @@ type Host interface {
 	// log as far as it could.
 	MadeRoom(now time.Duration)
 
-	// SetTenure begins, renews or ends a period of exclusive leadership. If the period has ended, SetTenure must cancel
-	// the leader-only work before it returns.
+	// SetTenure tells the host until when the application may run its leader-only tasks. If t is zero, they may no
+	// longer run, and SetTenure must cancel them before it returns.
 	SetTenure(t Tenure)
 }
 
@@ -45,7 +46,8 @@ type Host interface {
 type Hooks struct {
 	// Output is called with each output of the core, before the host executes it.
 	Output func(o *core.Output)
-	// Situation is called when the role, term or leader changes, before any call fails because of the change.
+	// Situation is called when the role, term or leader changes. It runs before the member fails any pending request
+	// because of that change.
 	Situation func(now time.Duration, s core.Situation, cause error)
 	// Reads is called with the core's answer to a batch of reads, before their callers are notified.
 	Reads func(now time.Duration, group []*Read, answer core.ReadReady)

@@ -27,8 +27,8 @@ type Inputs[C Proposer] struct {
 	proposals []core.Proposal
 }
 
-// Storage holds the results of log and snapshot I/O. The fields that are not slices keep only the newest value, and are
-// zero if nothing has happened.
+// Storage collects the results of log and snapshot I/O until the member's event loop next runs. Slice fields accumulate
+// results. Every other field holds only the newest result, or zero if there is none.
 type Storage struct {
 	// Written is the sequence number of the latest durable log write.
 	Written uint64
@@ -49,8 +49,8 @@ func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 // Levels are the member's inputs that are current values, such as free disk space, rather than events. The host passes
 // them to every call of [Member.Feed].
 type Levels struct {
-	// Room is the free space of the log, in bytes. The host must read it after Storage.Written, so that it accounts for
-	// all writes that are reported as durable.
+	// Room is the free space for the log, in bytes. It must account for every write that the host reports as durable,
+	// so the host must first read the write progress (Storage.Written), and then the free space.
 	Room int64
 	// AppliedTime is the latest timestamp that the state machine has seen.
 	AppliedTime time.Time
@@ -61,23 +61,23 @@ type Levels struct {
 	// WantsTenure is set if the application has leader-only work, and so needs to know when this member is the
 	// exclusive leader ([Tenure]).
 	WantsTenure bool
-	// Working is set while leader-only work is running.
+	// Working is set while the application is running a task that only the leader may run (see [Tenure]).
 	Working   bool
 	Verifying Verifying
-	// WithheldVersions keeps the group's application version at least this far below the version that this program
-	// supports, so that a downgrade stays possible. See [core.Core.WithholdVersions].
+	// WithheldVersions delays upgrades, so that a downgrade stays possible. If this program has application version V,
+	// the group is upgraded at most to V - WithheldVersions. See [core.Core.WithholdVersions].
 	WithheldVersions uint32
 }
 
 // Verifying holds the inputs for the consistency check that compares the states of the members.
 type Verifying struct {
-	// After, if not 0, asks the members to compare digests of their states at a log index higher than this one. A
-	// caller waits for the result.
+	// After is nonzero while a caller waits for a consistency check. The members must then compare hashes of their
+	// states at some log index greater than After.
 	After raft.Index
 	// Digest is the newest digest of this member's state. See [apply.Applier].Compare.
 	Digest message.Digest
-	// Paced is set if the node.Host limits how many groups may compare their members' state digests at the same time.
-	// This member then starts such a comparison only while Permits is not zero.
+	// Paced is set if the process limits how many of its groups run a consistency check at the same time. This member
+	// may then start a check only while the Permits field is nonzero.
 	Paced   bool
 	Permits int
 }
@@ -85,7 +85,7 @@ type Verifying struct {
 // UnlimitedRoom is the value of Levels.Room for a log without a known space limit.
 const UnlimitedRoom = math.MaxInt64
 
-// Proposer is a command that has not been passed to the core yet.
+// Proposer is a client's command that is queued in [Inputs], waiting to be proposed to the Raft core.
 type Proposer interface {
 	Command
 	// Proposal is called once, just before the command is proposed. The member fills in the ID. Proposal returns false
@@ -109,7 +109,8 @@ type InstallProgress struct {
 // InstallEnd reports that a snapshot was received completely, or that its source no longer has it.
 type InstallEnd struct {
 	Meta raft.SnapshotMeta
-	// Reader keeps the snapshot from being removed. It is nil if the snapshot was not available.
+	// Reader reads the downloaded snapshot, and protects it from deletion while open. It is nil if the download failed
+	// because the other member no longer has the snapshot.
 	Reader snapshot.Reader
 }
 
@@ -123,7 +124,8 @@ type AdminInput struct {
 
 // StreamEvent is a notification from the transport about the stream to or from a peer.
 type StreamEvent struct {
-	// after is the number of Inputs.Messages that arrived before the event.
+	// after orders this connection event relative to the queued Raft messages: it is the length that Inputs.Messages
+	// had when the event occurred.
 	after int
 	input StreamInput
 	peer  raft.PeerID
@@ -132,8 +134,8 @@ type StreamEvent struct {
 // StreamInput is a kind of [StreamEvent].
 type StreamInput uint8
 
-// These are the events that the transport reports about its connection to a peer. Each is documented at the [core.Core]
-// method with the same name.
+// These are the events that the transport reports about its connection to a peer. See [core.Core.StreamBroken],
+// [core.Core.StreamReset] and [core.Core.Delivering].
 const (
 	StreamBroken StreamInput = iota
 	StreamReset

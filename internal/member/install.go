@@ -18,22 +18,26 @@ import (
 type Install struct {
 	meta         raft.SnapshotMeta
 	installation snapshot.Installation // nil while no installation is open
-	busy         bool                  // the host is opening or publishing the installation
-	notBefore    time.Duration         // Next returns InstallWait until then
-	now          time.Duration         // the time of the last call of Next
+	// busy is set while the host prepares the snapshot's storage (InstallOpen) or commits the finished download
+	// (InstallPublish).
+	busy      bool
+	notBefore time.Duration // Next returns InstallWait until then
+	now       time.Duration // the time of the last call of Next
 
 	requests uint64 // the sequence number of the last request
-	// inFlight lists the unanswered requests of the open installation. A reply to any other request is stale.
+	// inFlight holds the sequence numbers of the chunk requests that await a reply. Replies with any other number are
+	// stale.
 	inFlight []uint64
 	window   int // the maximum length of inFlight
 
-	// requestPause is the current backoff after a failed chunk request. openPause applies when the whole download has
-	// failed, and gonePause when the source did not have the snapshot.
+	// There is a separate backoff for each kind of failure: requestPause for a failed chunk request, openPause for a
+	// failure of the whole download, and gonePause for a peer that does not have the snapshot.
 	requestPause time.Duration
 	openPause    time.Duration
 	gonePause    time.Duration
 
-	gone bool // the source does not have the snapshot
+	// gone is set if the member from which the snapshot is downloaded does not have it.
+	gone bool
 	over bool
 	err  error // the last error, or nil if the last request succeeded
 }
@@ -51,7 +55,8 @@ type InstallStep uint8
 const (
 	// InstallWait means that there is nothing to do until a pending operation finishes, or until [Install.Deadline].
 	InstallWait InstallStep = iota
-	// InstallOpen asks the host to open the snapshot's installation in the store, and then to call [Install.Opened].
+	// InstallOpen asks the host to prepare the snapshot store for the download, and to pass the resulting
+	// [snapshot.Installation] to [Install.Opened].
 	InstallOpen
 	// InstallSend asks the host to send a chunk request to the member that has the snapshot, and then to call
 	// [Install.Replied].
@@ -71,9 +76,9 @@ const (
 	fullDiskPause = 30 * time.Second
 )
 
-// NewInstall starts downloading the snapshot that meta describes. The second argument is the member's previous Install,
-// or nil. The new Install inherits its backoff for missing snapshots, because a leader may keep announcing a snapshot
-// that it does not have.
+// NewInstall starts downloading the snapshot that meta describes. The second argument is the member's previous
+// download, or nil. The backoff for "snapshot not found" errors carries over from that download, because a leader may
+// keep announcing a snapshot that it does not have.
 func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	i := &Install{meta: meta}
 	if last != nil {
@@ -125,11 +130,10 @@ func (i *Install) Opened(now time.Duration, in snapshot.Installation, err error)
 	i.installation, i.inFlight, i.window = in, nil, 1
 }
 
-// Replied reports the outcome of [InstallSend]. Duplicate replies, and replies for an earlier installation, are
-// ignored.
+// Replied handles the reply to a chunk request, or the request's error. It ignores duplicate and stale replies.
 //
-// The window grows with each success, and shrinks to one request after an error: on a slow connection several requests
-// would share the bandwidth, and all of them would time out.
+// Each success allows one more concurrent request, up to a limit. After an error only one request is sent at a time,
+// because on a slow connection concurrent requests share the bandwidth, and might all time out.
 func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err error) {
 	at := slices.Index(i.inFlight, r.number)
 	if i.installation == nil || at < 0 {

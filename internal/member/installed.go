@@ -11,7 +11,7 @@ import (
 // keeps its snapshot from being removed, even if a newer snapshot has replaced it.
 type Installed struct{ readers []snapshot.Reader }
 
-// Add adds the reader of a snapshot that is being reported to the core.
+// Add keeps the reader of a downloaded snapshot until the Raft core has decided whether to restore the snapshot.
 func (i *Installed) Add(r snapshot.Reader) { i.readers = append(i.readers, r) }
 
 // Take removes and returns the reader of the snapshot that ends at the given entry, or nil if there is none.

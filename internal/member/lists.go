@@ -73,7 +73,8 @@ func (p *places[C]) add(at raft.LogID, one C) {
 	p.list = slices.Insert(p.list, i, place[C]{at, one})
 }
 
-// next removes and returns the first value at or below index i.
+// next removes and returns the pending command with the lowest log index. It returns false if no command has an index
+// of i or lower.
 func (p *places[C]) next(i raft.Index) (at raft.LogID, one C, ok bool) {
 	if p.head == len(p.list) || p.list[p.head].at.Index > i {
 		return at, one, false
@@ -89,8 +90,8 @@ func (p *places[C]) next(i raft.Index) (at raft.LogID, one C, ok bool) {
 	return found.at, found.value, true
 }
 
-// removeUncommitted removes and returns the values whose log entries are after the commit index i, and are from the
-// given term or an earlier one.
+// removeUncommitted removes and returns the pending commands that have an index above the commit index i, and a term no
+// later than the given one.
 func (p *places[C]) removeUncommitted(term raft.Term, i raft.Index) (lost []C) {
 	rest := make([]place[C], 0, len(p.list)-p.head)
 	for _, one := range p.list[p.head:] {

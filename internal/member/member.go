@@ -40,11 +40,11 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	// shortcuts says which calls to the Raft core can be skipped or postponed. It comes with each output of the core,
-	// and is cleared by any new input and at the end of each event loop iteration.
+	// shortcuts holds the Raft core's hints for avoiding needless calls, for example that it has no more output. The
+	// hints come with each output, and are valid only until the next input or the end of the event loop iteration.
 	shortcuts core.Shortcuts
-	// The fields levels and applied store the [Levels] and the applied index that were last passed to the core, so that
-	// Feed can detect changes.
+	// These two fields hold the values that were last passed to the Raft core, so that [Member.Feed] can detect
+	// changes.
 	levels  Levels
 	applied raft.Index
 	// applying collects the next batch of work for the applier.
@@ -62,11 +62,13 @@ type Member[C Proposer] struct {
 
 // Options configure a new [Member].
 type Options struct {
-	// Core configures the Raft core. [New] overwrites Core.Kept and Core.Damaged with the values in Options.State.
+	// Core configures the Raft core. Its fields Kept and Damaged need not be set, because [New] copies them from
+	// Options.State.
 	Core  core.Options
 	Log   logmanager.Stored
 	State Recovered
-	// Applier must already have been passed to [Recover], whose result goes into Options.State.
+	// Applier applies committed entries. Before calling [New], restore its state with [Recover], and store the result
+	// in Options.State.
 	Applier *apply.Applier
 	Host    Host
 	Hooks   Hooks
@@ -117,9 +119,9 @@ func (m *Member[C]) Tick(now time.Duration) bool {
 	return due
 }
 
-// End fails all pending requests when the member stops. The two slices are the waiters that [apply.Runner.Stop] has
-// returned, and End fails them too. End does not call the Raft core, which may have just panicked. See also
-// [Member.Refuse].
+// End fails all pending requests when the member stops. That includes the commands that were still in the applier's
+// queue: pass the results of [apply.Runner.Stop] as the last two arguments. End does not call the Raft core, which may
+// have just panicked. See also [Member.Refuse].
 func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late) {
 	if r := m.applying.Restore; r != nil {
 		r.Done()

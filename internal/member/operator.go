@@ -26,15 +26,16 @@ type Tuning struct {
 // Reset is a forced recovery: it replaces the group's voters without a quorum. See [core.Core.ResetPeers].
 type Reset struct {
 	Voters []raft.Peer
-	// Done is called once. On success it gets [raft.Committed], when the new configuration is on this member's disk.
-	// Done must not block. It may query the member only if err is nil.
+	// Done is called once with the outcome, and must not block. Success ([raft.Committed]) means that the new
+	// configuration is on this member's disk. If err is not nil, Done must not call any method of the member.
 	Done func(o raft.Outcome, err error)
 
 	until raft.Index // the index of the new configuration entry
 }
 
-// feedOperator passes the operator's requests to the core. It runs after the other inputs, so that new log retention
-// limits don't apply to a snapshot that finished before they were set.
+// feedOperator passes the operator's requests to the Raft core. It must run after finished snapshots have been
+// reported. Otherwise an earlier snapshot would compact the log under retention limits that the operator set only
+// later.
 func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 	for ; len(in.Resets) > 0; in.Resets = in.Resets[1:] {
 		r := in.Resets[0]

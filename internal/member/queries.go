@@ -48,15 +48,15 @@ func (m *Member[C]) Backlogged() bool { return m.core.Backlogged() }
 // Comparison reports whether the member wants to start a comparison of the members' states, and whether one is running.
 func (m *Member[C]) Comparison() (wanted, running bool) { return m.core.Comparison() }
 
-// Compared returns the log index at which the members last compared digests of their states. Only a comparison whose
-// result is in the log counts.
+// Compared returns the log index of the last completed consistency check, in which the members compare hashes of their
+// states. A check is complete once its result is in the log.
 func (m *Member[C]) Compared() raft.Index { return m.core.Compared() }
 
 // Sizes returns the core's current size counters. See [core.Sizes].
 func (m *Member[C]) Sizes() core.Sizes { return m.core.Sizes() }
 
-// Unplaced returns the proposed command with the given id, which is still waiting for its log position. Call it from
-// [Hooks].Output, with the ID of a [core.Placed] in that output.
+// Unplaced looks up a proposed command by its ID. Call it only from the [Hooks].Output callback, for a command listed
+// in that output's Placed field. Afterwards the command is tracked by its log position, and the ID is invalid.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 
 // Footprint adds the memory that the member's event loop uses most to the list l, so that the caller can prefetch it

@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Readable shares the newest [core.Readable], the lease and the staleness bound for local reads, with other goroutines
-// without a lock. Readers check for expiry themselves, because the publishing goroutine may be delayed.
+// Readable lets any goroutine check, without a lock, whether this member may serve a lease read or a bounded-staleness
+// read. The event loop publishes the data. Readers check for expiry themselves, because the event loop may be delayed.
 //
-// Invariant: any mix of old and new fields that a reader can see was true at some moment since its read began. The
-// order of the atomic operations ensures this. Publish stores each index (committed, freshIndex) before the matching
-// time (leaseEnd, freshAt). After a clock jump, it clears both times before it stores the new wallOffset. Readers load
-// wallOffset first, then the time, and then the index.
+// Invariant: a reader may see a mix of old and new fields, but every such mix was valid at some moment during its read.
+// The order of the atomic operations ensures this. Publish stores r.committed before r.leaseEnd, and r.freshIndex
+// before r.freshAt. After a clock jump, it clears r.leaseEnd and r.freshAt before it stores r.wallOffset. Readers load
+// r.wallOffset first, then the time, and then the index.
 type Readable struct {
 	tolerance  atomic.Int64
 	wallOffset atomic.Int64
@@ -25,13 +25,15 @@ type Readable struct {
 	freshIndex atomic.Uint64
 }
 
-// Start sets the clock tolerance. Call it before any other method, and whenever the tolerance changes.
+// Start sets how far the wall clock may deviate from the monotonic clock before leases are distrusted. Call it before
+// any other method, and whenever the tolerance changes.
 func (r *Readable) Start(tolerance time.Duration) { r.tolerance.Store(int64(tolerance)) }
 
 // Tolerance returns how far the wall clock may deviate from the monotonic clock. See [core.Core.ClockTolerance].
 func (r *Readable) Tolerance() time.Duration { return time.Duration(r.tolerance.Load()) }
 
-// Publish must be called for each output of the core, before any other part of that output is executed.
+// Publish makes the current lease and commit index visible to readers in other goroutines. Call it for each output of
+// the Raft core, before executing any other part of that output.
 func (r *Readable) Publish(now *core.Readable) {
 	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // the clock has jumped
 		r.leaseEnd.Store(0)
@@ -40,16 +42,16 @@ func (r *Readable) Publish(now *core.Readable) {
 	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
-	// Don't clear r.freshIndex when r.freshAt is cleared. A concurrent reader may have just loaded the old time, and
-	// still needs the index that goes with it.
+	// If there is no staleness bound (At is 0), leave the old index in r.freshIndex. A concurrent reader may have just
+	// loaded the old timestamp from r.freshAt, and must still find the matching index.
 	if now.Fresh.At != 0 {
 		r.freshIndex.Store(uint64(now.Fresh.Index))
 	}
 	r.freshAt.Store(int64(now.Fresh.At))
 }
 
-// Lease reports whether this member has a valid lease, and returns the index that a linearizable read must wait for.
-// The caller must read both clocks after the read has begun.
+// Lease reports whether this member has a valid leader lease, and returns the index that a linearizable read must wait
+// for. The arguments are the monotonic time and the wall time. Both must be sampled after the read request has arrived.
 func (r *Readable) Lease(now time.Duration, wall time.Time) (raft.Index, bool) {
 	offset := r.wallOffset.Load()
 	end := r.leaseEnd.Load()
@@ -57,8 +59,8 @@ func (r *Readable) Lease(now time.Duration, wall time.Time) (raft.Index, bool) {
 	return committed, int64(now) < end && r.agree(offset, now, wall)
 }
 
-// Within returns the index that a read must wait for to see every write that was acknowledged at least d ago. It
-// returns false if no such index is known.
+// Within returns the read index for a read that may be stale by at most d. Once that index is applied, the state has
+// every write that was acknowledged before now-d. Within returns false if no such index is known.
 func (r *Readable) Within(d, now time.Duration, wall time.Time) (raft.Index, bool) {
 	offset := r.wallOffset.Load()
 	at := time.Duration(r.freshAt.Load())
@@ -75,5 +77,5 @@ func (r *Readable) LeaseLeft(now time.Duration) time.Duration {
 	return max(time.Duration(r.leaseEnd.Load())-now, 0)
 }
 
-// Committed returns the commit index. On a leader it is never behind the commit index that a follower has been sent.
+// Committed returns the commit index. A leader updates this value before it sends the index to any follower.
 func (r *Readable) Committed() raft.Index { return raft.Index(r.committed.Load()) }

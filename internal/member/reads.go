@@ -7,20 +7,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Read is a caller that waits until this member has applied an index. A Read in [Inputs] is linearizable: the member
-// first gets a read index from the leader. A Read that needs no read index is passed directly to [Applied.Add].
+// Read is a read request that waits until this member has applied the log up to some index. For a linearizable read,
+// queue it in [Inputs], and the member gets a read index from the leader. If the index is already known, pass the Read
+// directly to [Applied.Add].
 type Read struct {
 	Caller Reader
-	// Until is the index to wait for. It never decreases while the caller waits.
+	// Until is the log index that must be applied before the read may proceed. For a linearizable read, it is raised to
+	// the leader's read index.
 	Until raft.Index
-	Lease bool          // the leader may answer from its lease
-	Since time.Duration // when Feed received the read
+	// Lease allows the leader to rely on its lease for this read, instead of confirming its leadership with a quorum.
+	Lease bool
+	// Since is when the member's event loop picked up the read.
+	Since time.Duration
 
-	// at is the read's position in a readHeap plus one, or 0 if it is not in a heap.
+	// at is the read's 1-based position in the heap of reads that wait for the applied index, or 0 if it is not in that
+	// heap.
 	at int
 }
 
-// Reader is the caller of a [Read]. Its methods must neither block nor call the member.
+// Reader receives the outcome of a [Read]. Its methods must not block, or call methods of the [Member].
 type Reader interface {
 	// Ready is called at most once: with nil when the state may be read, or with the error that failed the read.
 	Ready(err error)
@@ -28,12 +33,16 @@ type Reader interface {
 	Abandoned() bool
 }
 
-// readGroups stores the reads that wait for a read index. Reads that arrive together form a batch (a group), which
-// shares one read index request. The batches have consecutive ids.
+// readGroups stores the reads that wait for a read index. Reads that arrive together form a batch, and share one
+// ReadIndex request. The batches have consecutive IDs.
 type readGroups struct {
-	groups [][]*Read // a removed group is nil
-	base   uint64    // the id of groups[0]
-	spare  [][]*Read // empty slices for reuse
+	// groups holds the batches of reads, in the order of their IDs. A batch that was removed out of order leaves a nil
+	// element.
+	groups [][]*Read
+	// base is the ID of the oldest batch of reads. The batch with ID n is groups[n-base].
+	base uint64
+	// spare holds the emptied slices of finished batches, which new batches reuse to avoid allocations.
+	spare [][]*Read
 }
 
 // add stores a copy of a batch of reads, and returns the batch's id.
@@ -68,7 +77,6 @@ func (g *readGroups) reuse(group []*Read) {
 	}
 }
 
-// drain removes and returns all reads.
 func (g *readGroups) drain() (all []*Read) {
 	for _, group := range g.groups {
 		all = append(all, group...)
@@ -94,7 +102,9 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	if leased < len(all) {
 		byQuorum = m.reads.add(all[leased:])
 	}
-	in.Reads = emptied(all) // m.reads owns the reads now, even if the core panics
+	// Empty the input queue before calling the Raft core. The reads are now in m.reads too, so they would be failed
+	// twice if the core panicked.
+	in.Reads = emptied(all)
 	if leased > 0 {
 		m.core.ReadAfterLeaseMiss(now, byLease)
 	}
@@ -103,7 +113,8 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	}
 }
 
-// finishReads handles the read index for a group of reads. Each read then waits until that index is applied locally.
+// finishReads handles the reply to a ReadIndex request. Each read in the request's batch either fails, or goes on to
+// wait until this member has applied the read index.
 func (m *Member[C]) finishReads(now time.Duration, ready core.ReadReady) {
 	group := m.reads.remove(ready.ID)
 	if m.hooks.Reads != nil {

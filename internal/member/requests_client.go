@@ -9,30 +9,32 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// AdminClient sends one admin request to the leader, and resends it to each new leader until the outcome is known. The
-// host executes the step that Next returns, and reports the outcome with Replied or Decided. AdminClient corresponds to
-// com.alipay.sofa.jraft.CliService.
+// AdminClient sends one membership change or leadership transfer to the leader, and resends it to each new leader until
+// the outcome is known. It does no I/O: the host executes the step that Next returns, and reports back with Replied or
+// Decided. It corresponds to com.alipay.sofa.jraft.CliService.
 //
-// Lost replies and delayed requests must not cause a membership change to be made twice, because the repetition could
-// undo a later change. So each change is a compare-and-swap: it carries the log index of the configuration that it
-// modifies. The leader makes the change only if that configuration is still the newest, and it recognizes duplicates
+// A resent or delayed change must not take effect twice, because it could undo a later change. So each change is a
+// compare-and-swap on the log index of the newest configuration, and the leader recognizes duplicates
 // ([core.Core.Change]).
 //
-// If the caller specified no index, the client uses that of this member's newest configuration. If that index turns out
-// to be stale, the client retries with the leader's index, unless the change may already have been made.
+// If the caller gave no expected index, the client uses the index of this member's newest configuration. If the leader
+// rejects that as stale, the client retries with the leader's index, but only if no earlier attempt can have taken
+// effect.
 type AdminClient struct {
 	self    raft.PeerID
 	unit    time.Duration
 	until   time.Duration // the caller's deadline, or 0 for none
 	request AdminRequest
-	unbound bool // the caller did not specify the configuration to change
+	// unbound is set if the caller requested a membership change without an expected configuration index (IfIndex). The
+	// client then chooses the index.
+	unbound bool
 
 	leader   raft.PeerID // the leader at the last call of Next
 	target   raft.PeerID // the member that the last attempt was sent to
 	attempts uint64      // the number of the last attempt
 	inFlight bool        // the last attempt has no reply yet
-	// wait is the deadline for the reply while an attempt is in flight. Otherwise it is the earliest time of the next
-	// attempt at the same target.
+	// wait is when the attempt in flight times out. If no attempt is in flight, it is when the backoff ends, and the
+	// request may be resent to the same member.
 	wait time.Duration
 
 	// accepted is true if the member last contacted has replied that it is still working on the request.
@@ -76,15 +78,16 @@ type AdminAttempt struct {
 	Bytes   []byte // the encoded request; set only for AdminSend
 }
 
-// The timeouts of admin requests are relative to a unit of time, which adminUnit returns.
+// The timeouts of admin requests scale with [adminUnit], which is the election timeout, capped at one second.
 const (
-	// adminReplyUnits is how long the client waits for a reply before it considers an attempt lost, as a multiple of
-	// [adminUnit]. A healthy server replies within one adminUnit.
+	// adminReplyUnits is how many election timeouts (each capped at one second) the client waits for a reply before it
+	// considers an attempt lost. A healthy server replies within one such timeout.
 	adminReplyUnits = 3
-	// adminNeglectUnits is how long the server waits for a client to poll before it cancels the client's request, as a
-	// multiple of [adminUnit].
+	// adminNeglectUnits is how many election timeouts (each capped at one second) the server waits for a client's next
+	// poll before it cancels the client's request.
 	adminNeglectUnits = 5
-	// adminPauses sets the pause between two attempts of an admin request, which is [adminUnit] divided by this number.
+	// adminPauses sets the pause between two attempts of an admin request. The pause is the election timeout (capped at
+	// one second) divided by this number.
 	adminPauses = 10
 )
 
@@ -93,8 +96,8 @@ func adminUnit(electionTimeout time.Duration) time.Duration {
 	return min(electionTimeout, time.Second)
 }
 
-// NewAdminClient returns the client for a request made on the member self. r.ID must be random. until is the caller's
-// deadline, or 0 for none.
+// NewAdminClient returns a client that sends r to the leader. The first argument is the local member's ID, and the last
+// is the caller's deadline, or 0 for none. r.ID must be random.
 func NewAdminClient(
 	self raft.PeerID, electionTimeout time.Duration, r AdminRequest, until time.Duration,
 ) *AdminClient {
@@ -104,9 +107,9 @@ func NewAdminClient(
 	}
 }
 
-// Next returns the client's next step. The caller passes the current leader, or the zero Peer if there is none, and the
-// log index of this member's newest configuration. If this member was removed from the group, the client sends no new
-// request, and does not wait for a leader.
+// Next returns the client's next step. The caller passes the current leader (zero if there is none), the log index of
+// this member's newest configuration, and whether this member was removed from the group. On a removed member, the
+// request fails if it has not been sent yet, or if no leader is known.
 func (c *AdminClient) Next(
 	now time.Duration, leader raft.Peer, known raft.Index, removed bool,
 ) (AdminStep, AdminAttempt) {
@@ -142,7 +145,9 @@ func (c *AdminClient) attempt(
 	if open := c.accepted || c.lost > 0; open && leader.ID != c.target {
 		c.unsure, c.accepted, c.lost = true, false, 0
 		if c.request.Op == OpTransfer && (c.request.To == "" || c.request.To == leader.ID) {
-			return c.end(AdminReply{To: leader.ID}) // the requested member leads now, or any new leader was acceptable
+			// Treat the leadership transfer as successful. The leader has changed, and the request named either the new
+			// leader or no target at all.
+			return c.end(AdminReply{To: leader.ID})
 		}
 	}
 	if c.unbound && c.request.IfIndex == 0 {
@@ -212,10 +217,12 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 		return
 	}
 	if r.Known && !c.accepted && c.lost > 0 {
-		c.lost-- // the server knows the request, so one of the lost attempts did arrive
+		// The server had received this request before, so one attempt that was counted as lost did arrive.
+		c.lost--
 	}
-	// Record whether the request may take effect without this client learning of it. One such case is a server that
-	// accepted the request earlier but no longer knows it, which means that the server has restarted.
+	// Record whether an attempt may have taken effect unnoticed, or may still do so. That is possible if an attempt got
+	// no reply, if the server accepted the request but forgot it in a restart, or if the server itself does not know
+	// the outcome.
 	c.unsure = c.unsure || c.lost > 0 || c.accepted && !r.Known || r.Unknown
 	c.inFlight, c.accepted, c.lost = false, r.Pending, 0
 	c.wait = now + c.unit/adminPauses
@@ -223,7 +230,8 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 		c.last = fmt.Errorf("the leader %s has not decided yet", c.target)
 		return
 	}
-	c.request.ID++ // the server has finished this ID, so a retry needs a new ID
+	// Use a new request ID for any retry. The server would answer the old ID with its cached reply.
+	c.request.ID++
 	switch {
 	case c.unbound && !c.unsure && errors.Is(r.Err, raft.ErrConfigurationStale) &&
 		r.Configuration.Index != 0:

@@ -32,7 +32,7 @@ type trackedRequest struct {
 	AdminRequest
 	number  uint64
 	callers []adminCaller
-	// until is when a remote request is withdrawn, unless its sender polls again.
+	// until is when the server cancels a request from another member. Each poll by that member extends the deadline.
 	until     time.Duration
 	withdrawn bool
 	decided   bool
@@ -41,16 +41,19 @@ type trackedRequest struct {
 
 type adminCaller struct {
 	AdminCaller
-	known bool // the server already knew the request when this caller arrived
+	// known is set if this call repeats a request that the server had already received.
+	known bool
 	// until is when a remote caller gets a Pending reply, which makes it poll again.
 	until time.Duration
 }
 
 // AdminTask tells the core to start or to abandon an admin request.
 type AdminTask struct {
-	Number  uint64 // identifies the request to the core
+	// Number is the request's ID in the Raft core, which reports the outcome under the same ID.
+	Number  uint64
 	Request AdminRequest
-	// Withdrawn is the reason to abandon the change. It is nil for a task that starts a request.
+	// Withdrawn, if not nil, makes this task cancel a running membership change, and is the reason. If it is nil, the
+	// task starts a request.
 	Withdrawn error
 }
 
@@ -198,7 +201,8 @@ func (s *AdminServer) Deadline() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// expire asks other members to poll again, and withdraws requests whose sender stopped polling.
+// expire handles the timeouts of requests from other members. A caller that has waited too long gets a Pending reply,
+// which makes it poll again. A request whose sender has stopped polling is cancelled.
 func (s *AdminServer) expire(now time.Duration) {
 	for _, q := range slices.Clone(s.requests) {
 		if q.decided || q.From == "" {
@@ -233,7 +237,8 @@ func (s *AdminServer) Transferred(t *core.Transferred) {
 func (s *AdminServer) decide(number uint64, r AdminReply) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool { return q.number == number })
 	if i < 0 || s.requests[i].decided {
-		// The callers already got a reply when the request, a leadership transfer, was withdrawn.
+		// The request was already answered. That happens when a caller gives up on a leadership transfer: it gets a
+		// reply immediately, but the transfer continues and reports its outcome later.
 		return
 	}
 	q := s.requests[i]

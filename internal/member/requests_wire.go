@@ -45,8 +45,9 @@ type AdminRequest struct {
 
 // AdminReply answers an admin request.
 type AdminReply struct {
-	// Unauthorized is the server's reply to a new remote request without AdminRequest.Allowed. It is never sent over
-	// the network. It prompts the host to check the sender's authorization, and then to resubmit the request.
+	// Unauthorized means that a new request from another member needs an authorization check first. The host performs
+	// the check, sets AdminRequest.Allowed if it passes, and resubmits the request. This reply is never sent over the
+	// network.
 	Unauthorized bool
 	Pending      bool // there is no outcome yet, so the client must poll again
 	Known        bool // the server had received the request before
@@ -68,7 +69,7 @@ const (
 	adminHeadBytes    = len(adminRequestMagic) + 1
 	adminMinBytes     = adminHeadBytes + 4
 
-	// The remaining constants limit what is accepted from another member.
+	// adminMaxBytes limits the size of an encoded admin request or reply.
 	adminMaxBytes = 512 << 10 // a reply lists all members, and its error text may list them again
 	// adminMaxNumber is an exclusive upper bound on the log indexes in a message. Package transport has the same bound.
 	adminMaxNumber   = 1 << 62
@@ -136,8 +137,8 @@ func EncodeAdminRequest(r *AdminRequest) ([]byte, error) {
 	return seal(adminRequestMagic, &w)
 }
 
-// DecodeAdminRequest decodes a request. An error wraps [raft.ErrCorrupt], unless the request has
-// another version. Whether the edits are valid is checked by [message.ApplyEdits].
+// DecodeAdminRequest decodes a request. All errors wrap [raft.ErrCorrupt], except the error for an unknown format
+// version. It does not validate the requested membership change; [message.ApplyEdits] does.
 func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 	var w wireAdminRequest
 	if err := open(adminRequestMagic, b, &w); err != nil {
@@ -176,7 +177,7 @@ func countEditsAndPeers(edits []message.Edit) (n int) {
 	return n
 }
 
-// validTo returns an error unless p is empty or a valid id.
+// validTo validates the target of a leadership transfer, which must be empty or a valid peer ID.
 func validTo(p raft.PeerID) error {
 	if p == "" {
 		return nil
@@ -198,8 +199,7 @@ func EncodeAdminReply(r *AdminReply) ([]byte, error) {
 	return seal(adminReplyMagic, &w)
 }
 
-// DecodeAdminReply decodes a reply. An error wraps [raft.ErrCorrupt], unless the reply has another
-// version.
+// DecodeAdminReply decodes a reply. All errors wrap [raft.ErrCorrupt], except the error for an unknown format version.
 func DecodeAdminReply(b []byte) (AdminReply, error) {
 	var w wireAdminReply
 	if err := open(adminReplyMagic, b, &w); err != nil {
@@ -237,8 +237,8 @@ func (e remoteError) Error() string { return e.text }
 // Unwrap returns the sentinel errors that the original error wrapped.
 func (e remoteError) Unwrap() []error { return e.is }
 
-// adminErrors are the errors for which errors.Is works with a decoded reply. Their positions are
-// part of the wire format.
+// adminErrors lists the sentinel errors that errors.Is still recognizes after an admin reply has crossed the network.
+// Each is encoded as its index in this array, so the order must not change.
 var adminErrors = [...]error{
 	raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring, raft.ErrBusy,
 	raft.ErrTooLarge, raft.ErrStopped, raft.ErrFailed, raft.ErrChangeInProgress,

@@ -83,13 +83,13 @@ func openVerified(
 	return r, nil
 }
 
-// checkNotAhead returns an error if the state machine has applied entries that the member's log does not have.
-// Different commands could later be committed at those indexes.
+// checkNotAhead returns an error if the state machine's own storage contains entries that the member's log lacks.
+// Starting would be unsafe, because the group could commit different commands at those indexes.
 func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	last := max(log.Last.Index, r.Snapshot.Last.Index)
-	// A state machine can't have applied a command at an index where this log has a configuration entry. If it claims
-	// so, its data comes from a different log. This can happen after a backup is imported, because the new log starts
-	// with a configuration entry.
+	// Check that r.Kept, the index of the state machine's last command, is not a configuration entry in this log. If it
+	// is, the state machine's data comes from a different log. That can happen after importing a backup, which starts a
+	// new log with a configuration entry.
 	isCommand := r.Kept <= max(r.Snapshot.Last.Index, r.Damaged.Last.Index) ||
 		!slices.ContainsFunc(log.Configurations, func(e raft.Entry) bool { return e.Index == r.Kept })
 	if r.Kept <= last && isCommand {

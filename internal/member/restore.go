@@ -9,17 +9,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Restore sends a backup through the log of a running group. The host proposes the entries that Next returns, and
-// reports each outcome with Settled. There are three phases.
+// Restore replaces the state of a running group with a backup, by sending the backup through the log. The host proposes
+// the entries that Next returns, and reports each outcome with Settled. There are three phases.
 //
-// First, two entries make this member test whether its state machine can read the backup ([apply.Trial]). The test is
-// skipped if a command is appended between them, so they are repeated until the test has a result.
+// First, this member tests whether its state machine can read the backup ([apply.Trial]). The test is triggered by a
+// pair of log entries, which are proposed again if a command lands between them.
 //
-// Second, no-op entries extend the log up to the backup's last index. See [padding].
+// Second, no-op entries extend the log up to the backup's last index, so that the restored state never sees an index
+// twice. See [padding].
 //
 // Third, the backup is sent in chunks, which every member collects in temporary storage. If a chunk's outcome is
-// unknown, that chunk and all later ones are sent again, and members ignore the duplicates. The final chunk makes the
-// members replace their state, so it is sent only after all other chunks are confirmed.
+// unknown, sending resumes from that chunk, and members ignore the duplicates. The final chunk makes the members
+// replace their state, so it is sent only after all other chunks are confirmed.
 type Restore struct {
 	id    uint64
 	size  int64
@@ -80,8 +81,8 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 // the others.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// Pending returns the restore ID under which the members may be storing an incomplete backup. The host needs the ID to
-// abort the restore.
+// Pending returns the ID that the host must put into a log entry to abort this restore. The initial test of the backup
+// and the real transfer use different IDs, so the result depends on the current phase.
 func (r *Restore) Pending() uint64 {
 	if r.tried {
 		return r.id
@@ -185,8 +186,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	}
 }
 
-// settleTrial handles the outcome of either of the two log entries that make this member test the backup
-// ([apply.Trial]). The second entry's result says whether the backup is readable.
+// settleTrial handles the outcome of a proposed entry while the backup is being tested on this member ([apply.Trial]).
+// The test uses two entries, and the result of the second says whether the backup is readable.
 func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 	verdict, _ := s.result.(*apply.Verdict)
 	switch {
@@ -217,8 +218,8 @@ func (r *Restore) stagingError(s *sentChunk) error {
 		r.ending = false
 		return s.err
 	case refused != nil && !errors.Is(refused, apply.ErrRestoreEnded):
-		// The members have rejected the backup itself, so no earlier attempt with an unknown outcome can have restored
-		// it.
+		// The backup was rejected as invalid. Any earlier attempt would have been rejected too, so it is now certain
+		// that the restore had no effect.
 		r.lost = false
 	}
 	r.ending = false

@@ -31,8 +31,8 @@ func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
 	return p, true
 }
 
-// settlePadding handles the outcome of one of the no-op entries that extend the log up to the backup's index. These
-// entries are not tracked individually, because an extra one is harmless.
+// settlePadding handles the outcome of a no-op entry that was proposed to extend the log up to the backup's last index.
+// Such entries are only counted, not tracked individually, because appending too many is harmless.
 func (r *Restore) settlePadding(now time.Duration, err error) {
 	r.padding.inFlight--
 	switch {

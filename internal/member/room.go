@@ -2,10 +2,10 @@ package member
 
 import "time"
 
-// This file frees log space when the disk is full. A member with its own log takes a snapshot, so that it can compact
-// the log. If many groups share a log, their members must not all do that at once, because snapshots need space too.
-// The host instead picks the few members whose entries keep space from being freed, and asks them to compact by setting
-// [Inputs].Shed.
+// This file frees log space when the disk is full. A member with its own log takes a snapshot, and then compacts the
+// log. If many groups share one log, they must not all take snapshots at once, because snapshots need space too.
+// Instead, the host picks the few members whose old entries prevent the log from shrinking, and asks only them to
+// compact (see [Inputs].Shed).
 
 // onDiskFull is called when the log has just run out of space.
 func (m *Member[C]) onDiskFull() {
@@ -14,7 +14,8 @@ func (m *Member[C]) onDiskFull() {
 	}
 }
 
-// feedShed handles the host's request to free log space: it takes a snapshot if necessary, and then compacts the log.
+// feedShed handles the host's request to free log space. If the newest snapshot is behind the applied index, it first
+// starts a new snapshot. It compacts the log as soon as the snapshot exists.
 func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
 	asked := in.Shed
 	in.Shed = false

@@ -26,51 +26,57 @@ type SaveSchedule struct {
 	applied raft.Index
 	bytes   int64 // the total size of the entries applied since startup
 
-	// These fields describe the newest snapshot: its last index (covered), when it was recorded (coveredAt), and how
-	// many bytes of entries had been applied up to that index (coveredBytes).
+	// covered is the last log index in the newest snapshot. coveredAt is when that snapshot became available, and
+	// coveredBytes is the total size of the entries applied from startup to that index.
 	covered      raft.Index
 	coveredAt    time.Duration
 	coveredBytes int64
 	newestBytes  int64 // the size of the newest snapshot
-	// The next snapshot is due after this many entries, this many bytes, or this much time. Zero disables a threshold.
+	// These three thresholds trigger the next snapshot: the number of entries applied since the last snapshot, their
+	// size in bytes, and the elapsed time. Zero disables a threshold.
 	entries raft.Index
 	size    int64
 	every   time.Duration
 
-	replace bool // the newest snapshot is damaged
+	// replace is set if a new snapshot is needed because the newest one is damaged or missing.
+	replace bool
 	asked   bool // a caller waits for a snapshot
 	working bool // a snapshot is being taken
 
-	// wanted records the pending requests for a full snapshot, as opposed to a metadata-only one.
+	// wanted records who is waiting for a snapshot that includes the state machine's data. Without such a request, a
+	// state machine with its own storage gets snapshots that contain only metadata.
 	wanted stateDemand
-	// taking records who requested that the current snapshot contain the full state. If no snapshot is in progress, it
-	// describes the last attempt.
+	// taking records for whom the snapshot in progress must include the state machine's data: a local caller, another
+	// member, or nobody. It keeps its value until the next snapshot starts.
 	taking stateDemand
-	// noMark is the time until which automatic metadata-only snapshots are suspended, so that another member can start
-	// installing the latest full snapshot. See offerTime.
+	// noMark is the time until which automatic snapshots are suspended, or 0. It is set after taking a full snapshot
+	// for a follower, so that a metadata-only snapshot does not supersede that one before the download starts.
 	noMark time.Duration
-	// offered is set if another member has requested a snapshot since the last call of Next. Next then sets
-	// neededUntil, the time at which the request expires.
+	// offered is set when another member requests a snapshot. [SaveSchedule.Next], which knows the current time, clears
+	// the flag and stores the request's expiry time in neededUntil.
 	offered     bool
 	neededUntil time.Duration
 
-	// pause is the current backoff. It is 0 if the last snapshot succeeded.
+	// pause is the current backoff between snapshot attempts. A success resets it to 0, unless another member is still
+	// waiting for a snapshot.
 	pause time.Duration
-	// quietUntil is the end of the backoff. Until then, only a caller's request starts a snapshot.
+	// quietUntil is when the backoff after a failed snapshot ends. Until then, only an explicit request
+	// ([SaveSchedule.Ask]) starts a snapshot.
 	quietUntil time.Duration
-	// restore identifies the backup restore that blocked the last snapshot. restoreSince is when it last made progress.
+	// No snapshot can be taken while a backup is being restored. To detect a stalled restore, these fields record its
+	// progress as of the last failed snapshot, and when that progress was first seen.
 	restore      apply.RestoringError
 	restoreSince time.Duration
 }
 
-// stateDemand says who needs a full snapshot, with the state. A metadata-only snapshot, which just records the index
-// that a durable state machine has reached, is not enough for them.
+// stateDemand records who needs a snapshot that includes the state machine's data. It matters for a state machine with
+// its own storage (fsm.Durable), whose snapshots normally contain only metadata.
 type stateDemand struct {
 	caller bool // a local caller waits for the snapshot
 	member bool // another member needs to install the snapshot
 }
 
-// SaveStep is what the host of a [SaveSchedule] does next.
+// SaveStep tells the caller of [SaveSchedule.Next] whether to take a snapshot.
 type SaveStep uint8
 
 // The steps that [SaveSchedule.Next] returns.
@@ -82,32 +88,35 @@ const (
 )
 
 const (
-	// minSaveBytes is how many bytes of entries the default policy waits for if the last snapshot is
-	// small. A restart applies them in about a second.
+	// minSaveBytes is the lower bound of the default size threshold for snapshots. By default, a snapshot is due when
+	// the log has grown by the size of the last snapshot, but at least by this much. Replaying this much log after a
+	// restart takes about a second.
 	minSaveBytes   = 64 << 20
 	firstSavePause = 250 * time.Millisecond
 	lastSavePause  = time.Minute
-	// minSaveInterval is the default interval between periodic snapshots. They matter because a member that restarts
-	// without a quorum can read or export only the state in its snapshot. For a large state the interval is longer, so
-	// that periodic snapshots write at most quietBytesPerSecond on average.
+	// minSaveInterval is the default interval between periodic snapshots. A large state gets a longer interval, which
+	// limits the average write rate to quietBytesPerSecond.
+	//
+	// Even a group with few writes needs recent snapshots: a member that restarts without a quorum can read or export
+	// only the state in its snapshot.
 	minSaveInterval     = 10 * time.Minute
 	quietBytesPerSecond = 256 << 10
-	// restorePatience is how long a restore may make no progress before a member that wants to take a
-	// snapshot aborts it: the member that sends the backup may be gone.
+	// restorePatience is how long the restore of a backup may stall before it is aborted. A restore blocks snapshots,
+	// and would do so forever if the member that sends the backup has crashed.
 	restorePatience = 30 * time.Second
-	// offerTime is how long another member has to start installing a full snapshot that was taken for it. If a
-	// metadata-only snapshot followed immediately, that member would be told to install the newer snapshot, and would
-	// need yet another full one.
+	// offerTime is how long automatic snapshots are suspended after a full snapshot was taken for a follower, so that
+	// the follower can start downloading it. Otherwise a newer snapshot with only metadata could supersede it, and the
+	// follower would need another full snapshot.
 	offerTime = time.Minute
-	// needTime is how long another member's request for a full snapshot stays valid. A member that still needs the
-	// snapshot asks again before then. Without the expiry, a snapshot that is too large for the disk would be retried
-	// forever, and fill the disk each time.
+	// needTime is the time after which a follower's request for a snapshot expires, unless the follower repeats it.
+	// Without the expiry, a snapshot that is too large for the disk would be retried forever, and fill the disk each
+	// time.
 	needTime = 2 * lastSavePause
 )
 
-// NewSaveSchedule returns the snapshot schedule of a starting member. The policy p must have its defaults filled in.
-// The flag marks says that the state machine persists its own state (fsm.Durable). The last argument is the snapshot
-// that the member started from, or zero if there was none.
+// NewSaveSchedule returns the snapshot schedule of a starting member. The policy must have its defaults filled in. Pass
+// marks=true if the state machine has its own storage (fsm.Durable), so that snapshots normally need only metadata. The
+// last argument is the snapshot that was loaded at startup, or zero.
 func NewSaveSchedule(
 	p snapshot.Policy, marks bool, seed uint64, now time.Duration, from raft.SnapshotMeta,
 ) *SaveSchedule {
@@ -118,8 +127,8 @@ func NewSaveSchedule(
 	return s
 }
 
-// Covered records that a snapshot is durable, whether it was taken here or installed. The last argument is the total
-// size of the entries applied from startup to the snapshot's last index, or 0 if that is unknown.
+// Covered records that a snapshot was written or downloaded, and restarts the countdown to the next snapshot. The bytes
+// argument is the total size of the applied entries when the snapshot was taken, or 0 to use the current total.
 func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, bytes int64) {
 	if newest.Last.Index < s.covered {
 		return
@@ -132,7 +141,8 @@ func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, byte
 	s.drawThresholds()
 }
 
-// SetPolicy replaces the policy. Its thresholds count from the newest snapshot.
+// SetPolicy replaces the snapshot policy. The entries and the time that have accumulated since the last snapshot count
+// towards the new thresholds.
 func (s *SaveSchedule) SetPolicy(p snapshot.Policy) {
 	s.policy = p
 	s.drawThresholds()
@@ -147,8 +157,8 @@ func (s *SaveSchedule) drawThresholds() {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
 	usual := max(s.newestBytes, minSaveBytes)
-	// Ignore the size of the last snapshot if the state machine persists its own state. Its regular snapshots contain
-	// only metadata, even if the last one was a full snapshot for another member.
+	// The threshold normally grows with the size of the last snapshot. Use the minimum if the state machine has its own
+	// storage: its automatic snapshots contain only metadata, so they are cheap however large the last snapshot was.
 	if s.marks {
 		usual = minSaveBytes
 	}
@@ -175,9 +185,9 @@ func (s *SaveSchedule) Applied(i raft.Index, bytes int64) { s.applied, s.bytes =
 // Replace schedules a new snapshot, because the newest one is damaged or missing.
 func (s *SaveSchedule) Replace() { s.replace = true }
 
-// CheckNewest reports whether the store has dropped its newest snapshot as damaged. newest is the last index of the
-// newest snapshot that the store still has. CheckNewest schedules a replacement for a dropped snapshot, because
-// followers can't catch up without one.
+// CheckNewest takes the last index of the newest snapshot that is still in the store. If that index is lower than
+// expected, the store has deleted a damaged snapshot. CheckNewest then returns true and schedules a new snapshot,
+// because followers can't catch up without one.
 func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	if newest < s.covered {
 		s.replace = true
@@ -185,8 +195,8 @@ func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	return newest < s.covered
 }
 
-// Offer schedules a full snapshot for another member to install. If a full snapshot is already being taken, no second
-// one is scheduled, because the other member repeats its request while it waits.
+// Offer schedules a snapshot with the full state, for a follower to download. If such a snapshot is already in
+// progress, Offer schedules no second one. The follower repeats its request if it needs another.
 func (s *SaveSchedule) Offer() {
 	s.offered = true
 	if s.working && s.WithState() {
@@ -196,13 +206,14 @@ func (s *SaveSchedule) Offer() {
 	s.wanted.member = true
 }
 
-// Ask schedules a snapshot for a waiting caller, ignoring any backoff.
+// Ask schedules a snapshot that a local caller has requested explicitly. It ignores the backoff after failed snapshots.
+// If withState is true, the snapshot must include the state machine's data, not just metadata.
 func (s *SaveSchedule) Ask(withState bool) {
 	s.asked = true
 	s.wanted.caller = s.wanted.caller || withState
 }
 
-// WithState reports whether the snapshot being taken must contain the state.
+// WithState reports whether the snapshot in progress must include the state machine's data, not just metadata.
 func (s *SaveSchedule) WithState() bool { return !s.marks || s.taking != stateDemand{} }
 
 // due reports whether a snapshot is due. It is computed from the current state rather than from events, so that no
@@ -211,7 +222,8 @@ func (s *SaveSchedule) due(now time.Duration) bool {
 	return s.wanted.member && s.canReplaceNewest() || s.dueWithoutDemand(now)
 }
 
-// canReplaceNewest reports whether anything has been applied, and the state is at least as new as the newest snapshot.
+// canReplaceNewest reports whether a snapshot taken now would cover at least one entry, and be no older than the newest
+// existing snapshot.
 func (s *SaveSchedule) canReplaceNewest() bool { return s.applied > 0 && s.applied >= s.covered }
 
 // dueWithoutDemand reports whether a snapshot is due even if nobody has requested one: either a threshold of the policy
@@ -251,7 +263,8 @@ func (s *SaveSchedule) Next(
 	}
 	next, later := s.wanted, stateDemand{}
 	if s.marks && s.taking.member && !s.wanted.caller && (s.asked || s.dueWithoutDemand(now)) {
-		// The full snapshot may not fit on the disk. Take a metadata-only snapshot first, so that the log stays small.
+		// The last attempt was a full snapshot for another member, which may keep failing for lack of disk space.
+		// Postpone any retry, and take a small metadata-only snapshot first, so that the log can still be compacted.
 		next, later = stateDemand{}, s.wanted
 	}
 	s.asked, s.taking, s.wanted = false, next, later
@@ -268,9 +281,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since returns how many bytes of entries have been applied since the snapshot in progress captured the state. The
-// arguments are the applied index and the total of applied bytes at the time of that capture. overdue is true if the
-// log has already grown enough to trigger another snapshot, or if the newest snapshot is damaged.
+// Since measures how much the log has grown while a snapshot is being written. It takes the applied index and the total
+// applied bytes at the start of the snapshot, and returns the bytes applied since then. It also reports whether another
+// snapshot is already due, because of that growth or because the last snapshot is damaged.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||
@@ -282,8 +295,8 @@ func (s *SaveSchedule) Working() bool { return s.working }
 
 // End records the outcome of an attempt to take a snapshot, and returns the backoff before the next attempt.
 //
-// No snapshot can be taken while a backup is being restored. If such a restore has made no progress for the duration
-// restorePatience, the second result identifies it, and the host must abort it.
+// The second result is normally nil. If snapshots keep failing because the restore of a backup has stalled, it
+// identifies that restore, and the host must abort it.
 func (s *SaveSchedule) End(
 	now time.Duration, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -292,8 +305,8 @@ func (s *SaveSchedule) End(
 		s.wanted.member = true
 	}
 	switch {
-	// This snapshot succeeded, but another member is still waiting for a full snapshot. Keep the backoff for that
-	// attempt.
+	// Don't reset the backoff despite this success. Another member still needs a full snapshot, and the attempts to
+	// take that one may keep failing.
 	case err == nil && s.wanted.member:
 	case err == nil:
 		s.pause = 0
@@ -325,7 +338,8 @@ func (s *SaveSchedule) Deadline() (time.Duration, bool) {
 		return 0, false
 	case s.due(s.quietUntil):
 		return s.quietUntil, true
-	// Automatic snapshots are suspended until the time s.noMark. Check again then, because one may have become due.
+	// Automatic snapshots are currently suspended. Wake up when the suspension ends, to check whether a snapshot is
+	// due.
 	case s.noMark > 0:
 		return max(s.quietUntil, s.noMark), true
 	case s.every > 0 && s.applied > s.covered:

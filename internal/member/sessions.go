@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Retry says what to wait for before a command of a session is proposed again.
+// Retry says whether and when a command is proposed again after a failed attempt.
 type Retry uint8
 
 // These values say whether and when a failed command is proposed again.
@@ -25,17 +25,17 @@ const (
 // Attempts decides whether to retry one command. A command of a session can be retried until its outcome is known,
 // because the group applies it only once.
 type Attempts struct {
-	// Plain is set if the command belongs to no session. It is then retried only if it was not appended.
+	// Plain is set if the command has no client session, and so is not deduplicated. It is then retried only if it
+	// certainly never reached the log.
 	Plain bool
-	// All is set if every attempt to propose the command is recorded here, because no other caller has proposed it or
-	// will do so.
+	// All is set if no other caller ever proposes the same command. Only then does this struct see all attempts, and
+	// can conclude that none of them reached the log.
 	All   bool
 	maybe bool // an earlier attempt may have been appended
 }
 
-// Failed records a failed attempt to propose the command, and returns whether and when to retry. The second result is
-// the outcome to report to the client if no retry follows, either because of [RetryNever] or because the caller gives
-// up.
+// Failed records a failed attempt to propose the command, and returns whether and when to retry. It also returns the
+// combined outcome of all attempts so far, which the caller reports to the client if it does not retry.
 func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	is := func(err error) bool { return errors.Is(cause, err) }
 	if a.Plain && (o != raft.NotAppended || !is(raft.ErrNoLeader) && !is(raft.ErrTransferring)) {
@@ -84,8 +84,9 @@ type Numbers struct {
 	later map[uint64]bool
 }
 
-// Next returns the number of the next command, and the number up to which all commands are answered. It returns false
-// if the oldest unanswered command is too far behind, because the group would then have to remember too many results.
+// Next assigns the sequence number for a new command. It also returns the sequence number up to which all commands have
+// been answered. It returns false if the window of outstanding commands is full; that window limits how many results
+// the group must remember.
 func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	if n.last-n.answered >= apply.SessionWindow {
 		return 0, 0, false

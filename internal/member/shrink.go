@@ -2,9 +2,11 @@ package member
 
 import "slices"
 
-// TrimCache evicts the cached log entries that are no longer needed, and asks the callback whether the remaining bytes
-// fit the memory budget. If they don't, the member also evicts the entries that it can reread from disk, and applies
-// entries in smaller batches. A host whose members share a budget calls TrimCache after an iteration of the event loop.
+// TrimCache limits the memory of the log entry cache. The host calls it after an iteration of the event loop if several
+// members share a memory budget.
+//
+// It evicts the entries that are no longer needed, and passes the remaining size to the callback. If the callback
+// returns false, TrimCache also evicts the entries that can be reread from disk, and switches to smaller apply batches.
 func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	if affords(m.core.EvictUnneeded()) {
 		m.core.SetMaxApplyBytes(m.maxApplyBytes)

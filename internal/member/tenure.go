@@ -7,28 +7,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tenure is a period of exclusive leadership, in which a member may run leader-only work. During a tenure, the member
-// has a leader lease, and has applied everything that earlier leaders acknowledged. The zero value means that there is
-// no such period.
+// Tenure is a period in which the application may run tasks that only the leader may run. During a tenure, the member
+// has a leader lease, and has applied everything that earlier leaders acknowledged. The zero value means that the tasks
+// may not run.
 //
-// The member's event loop may be delayed, and report an expired lease too late. So the host must itself stop the work
-// at the time End, and must check [Readable.Lease] before it starts any work.
+// A stalled event loop may report the expiry of the lease too late. So the host must stop the tasks at Tenure.End
+// without being told, and must check [Readable.Lease] before starting one.
 type Tenure struct {
 	Term raft.Term
 	// End is when the leader's lease expires, unless it is renewed.
 	End time.Duration
 }
 
-// tenure is the state that a member needs to determine its current period of exclusive leadership ([Tenure]).
+// tenure holds the state for deciding when the application may run its leader-only tasks. See [Tenure].
 type tenure struct {
 	reported Tenure    // the value last passed to Host.SetTenure
 	term     raft.Term // the last term in which the member had a lease
-	// after is the commit index at the time when this leader got the first lease of its term. Leader-only work waits
-	// until that index is applied.
+	// after is the commit index at the time when this leader got its first lease. The application's leader-only tasks
+	// start only once that index is applied, so that they see all writes of earlier leaders.
 	after raft.Index
 }
 
-// updateTenure notifies the host if the period of exclusive leadership has begun, ended or been extended.
+// updateTenure computes until when the application may run its leader-only tasks, and notifies the host of any change.
+// The tasks require a leader lease, and a state that includes all writes of earlier leaders.
 func (m *Member[C]) updateTenure(o *core.Output) {
 	t, next := &m.tenure, Tenure{}
 	if o.Situation.Role == core.Leader && o.Readable.LeaseEnd > 0 {

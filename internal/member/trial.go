@@ -16,10 +16,10 @@ type Trial struct {
 	// Save takes a snapshot of the current state, before a backup is test-restored over it. If Save returns
 	// [raft.ErrBusy], the test is postponed.
 	Save func() (raft.SnapshotMeta, error)
-	// Damaged is called if the snapshot that Save took can't be read back.
+	// Damaged is called if the snapshot that was taken before testing a backup turns out to be unreadable.
 	Damaged func()
-	// Run test-restores the backup with [apply.Trial.Run], and blocks reads of the state machine meanwhile. Its
-	// argument is the snapshot of the member's real state, which Run must close.
+	// Run tests the backup by calling [apply.Trial.Run], and blocks reads of the state machine meanwhile. Its argument
+	// is a snapshot of the state before the test, which is used to undo the test. Run must close it.
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 

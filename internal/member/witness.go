@@ -21,7 +21,8 @@ func (s witnessStore) Install(meta raft.SnapshotMeta) (snapshot.Installation, er
 	}}, nil
 }
 
-// markInstallation installs a metadata-only snapshot. It needs no chunks, so it is always Done.
+// markInstallation is a [snapshot.Installation] for a witness. It downloads nothing, and writes a snapshot that
+// contains only metadata.
 type markInstallation struct {
 	store snapshot.Store
 	mark  raft.SnapshotMeta

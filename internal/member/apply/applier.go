@@ -50,34 +50,35 @@ type Applier struct {
 	// Stage creates temporary storage for a backup that arrives through the log. If it is nil, such entries fail the
 	// member.
 	Stage func() (Staged, error)
-	// Try, if set, is called at each log entry at which this member could test-restore a backup (see [Trial]). It
-	// returns the result of the test, or nil if it ran none.
+	// Try, if set, lets the host test whether the state machine can read a backup. The applier calls it on reaching a
+	// log entry that may be a request for such a test (see [Trial]). It returns nil if it ran no test.
 	Try func(Trial) *Verdict
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())
-	// Compare, if set, is called when the members are to compare digests of their states at the given index. The
-	// function pin captures this member's state for hashing. It is nil if this member can't take part.
+	// Compare, if set, is called when the log asks all members to hash their state at the given index, to detect
+	// divergence. Its second argument captures the state for hashing, and is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)
 	// Version is the application version that this member's state machine implements. The applier fails if a
 	// configuration entry upgrades the group to a later version.
 	Version uint32
 
 	applied raft.LogID
-	// kept is the index of the last entry that is reflected in the state machine. After a restart, a durable state
-	// machine may be ahead of the applier; see [Applier.Begin].
+	// kept is the index of the last entry whose effect the state machine contains. A state machine with its own storage
+	// keeps its data across a restart, so this index can exceed the applied index while the log is replayed.
 	kept raft.Index
 	// members is the group's configuration as of the last applied entry.
 	members raft.Configuration
 	// time is the highest timestamp of all applied entries. See setTime.
 	time time.Time
 	// bytes is the total encoded size of the entries applied since startup.
-	bytes   int64
-	done    int        // how many entries of the current Apply were applied
-	at      raft.Index // the entry that user code works on, for error messages
-	fault   error      // once this is set, nothing more is applied
+	bytes int64
+	done  int // how many entries of the current Apply were applied
+	// at is the log index that the state machine is processing. It is used in error messages.
+	at      raft.Index
+	fault   error // once this is set, nothing more is applied
 	batch   fsm.Batch
 	history history
 	ledger  Ledger
@@ -85,7 +86,8 @@ type Applier struct {
 	// restored is the log index at which a backup was last restored, or 0. Snapshots record it as
 	// [raft.SnapshotMeta].Restored.
 	restored raft.Index
-	// offered is the last log index that was passed to the Compare callback. It prevents a second call for that index.
+	// offered is the last log index at which the applier asked for a hash of the state, by calling a.Compare. It
+	// prevents a second request for the same index.
 	offered raft.Index
 	// trying is true while the Try callback is test-restoring a backup.
 	trying bool
@@ -94,7 +96,7 @@ type Applier struct {
 	batchEnd raft.Index
 
 	sessions *sessions
-	series   series // the session entries of the current batch
+	series   series
 
 	leads   raft.Term // the term in which this member is the leader, or 0
 	started raft.Term // the term of the OnLeaderStart that still needs an OnLeaderStop, or 0
@@ -105,7 +107,8 @@ func New(m fsm.StateMachine, applied raft.Index) *Applier {
 	return NewWithLimits(m, applied, sessionLimits)
 }
 
-// NewWithLimits is [New] with given limits, which must be the same on all members of a group.
+// NewWithLimits is like [New], but sets the size limits of the client session table. All members of a group must use
+// the same limits.
 func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits) *Applier {
 	a := &Applier{machine: m, applied: raft.LogID{Index: applied}, sessions: newSessions(limits)}
 	a.ledger.restart(applied)
@@ -123,10 +126,12 @@ func (a *Applier) Applied() raft.Index { return a.applied.Index }
 // AppliedBytes returns the total encoded size of the entries that were applied since startup.
 func (a *Applier) AppliedBytes() int64 { return a.bytes }
 
-// Apply applies entries, which must follow the applied ones without a gap. It notifies waiters[i], unless that is nil,
-// of the result of entries[i]. If the state machine fails, that error is final, and every later call returns it too.
-// The waiters of the failed entry and of all later entries are told that their commands are committed, but not applied
-// here. Apply retains neither slice, but may raise the timestamps of the entries.
+// Apply applies entries, which must start right after the applied index. It passes the result of entries[i] to
+// waiters[i], unless that waiter is nil. It retains neither slice, but may modify the entries' timestamps so that they
+// never decrease.
+//
+// A failure of the state machine is permanent: every later call returns the same error. The waiters of all unapplied
+// entries then get an error with the outcome [raft.Committed].
 func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	a.done = 0
 	if a.Took != nil && len(entries) > 0 {
@@ -144,9 +149,9 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	return a.fault
 }
 
-// refuseRest notifies the waiters of the entries that were not applied. It notifies each waiter once and in order, even
-// if a waiter calls runtime.Goexit. [Runner.Stop] relies on that order, because it finds the remaining waiters by
-// counting the notified ones.
+// refuseRest sends an error to the waiter of each entry that was not applied. It continues even if a waiter calls
+// runtime.Goexit. Each waiter must be notified once and in log order, because [Runner.Stop] uses the number of
+// notifications to find the waiters that are left.
 func (a *Applier) refuseRest(entries []raft.Entry, waiters []Waiter) {
 	defer func() {
 		if a.done < len(entries) {
@@ -181,7 +186,8 @@ func (a *Applier) batches(e *raft.Entry) bool {
 	return a.batcher != nil && isCommand(e) && e.Index > a.kept
 }
 
-// applySingly applies entries one by one, up to the first that belongs in a batch.
+// applySingly applies entries one at a time. It stops at the first entry that should go to the state machine's
+// ApplyBatch method instead.
 func (a *Applier) applySingly(entries []raft.Entry, waiters []Waiter) {
 	finished := false
 	defer func() { a.checkReturned(finished, recover()) }()
@@ -283,8 +289,8 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			a.advance(&entries[i], a.batch.Result(i), waiters[i])
 		}
 	}
-	// Set this flag last, so that the deferred check also fails the member if notifying a waiter panics. Such a panic
-	// loses the remaining results.
+	// Mark the batch as finished only after all waiters are notified. If a notification panics, the remaining results
+	// are lost, so the deferred call of checkReturned must fail the member.
 	finished = true
 }
 
@@ -301,7 +307,9 @@ func (a *Applier) checkNext(e *raft.Entry) bool {
 // although leaders have different clocks, and clocks can be set back. The result depends only on the log, so it is the
 // same on every member.
 func (a *Applier) setTime(e *raft.Entry) {
-	if e.Time != a.time { // usually equal, because entries that are appended together share a timestamp
+	// Skip the slower comparison if e has the same timestamp as the previous entry. That is common, because entries
+	// that are appended together share a timestamp.
+	if e.Time != a.time {
 		a.compareTime(e)
 	}
 }
@@ -349,9 +357,9 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 	a.fault = a.locatePanic(panicked)
 }
 
-// ErrNotKept is the error of [Applier.Answer] if an entry was applied so long ago that its result is no longer cached.
-// Unlike [ErrNoResult], it does not prove that the state machine executed the command: the lost result may have been a
-// rejection because the client's session had expired.
+// ErrNotKept means that an entry was applied, but its result was evicted from the cache before [Applier.Answer] looked
+// it up. The state machine may or may not have executed the command, because the evicted result may have been a
+// "session expired" error. In contrast, [ErrNoResult] guarantees that the command was executed.
 var ErrNotKept = errors.New("the command was applied, but its result is no longer available")
 
 // Answer notifies a waiter whose command may have been applied already. That happens when a command
@@ -378,6 +386,7 @@ func (a *Applier) Answer(at raft.LogID, w Waiter) {
 	}
 }
 
-// KeepResults makes the applier remember recent results, for [Applier.Answer]. It must be on from before a command is
-// forwarded until the command's position in the log is known.
+// KeepResults turns the cache of recent command results on or off. A follower may apply a forwarded command before the
+// leader's reply says which entry it is, and [Applier.Answer] then needs the cached result. So the cache must be on
+// from before a command is forwarded until that reply arrives.
 func (a *Applier) KeepResults(on bool) { a.history.keep(on) }

@@ -15,13 +15,13 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 )
 
-// PinDigest captures a point-in-time view of the state, from which a digest is computed. It is valid only during a call
-// of [Applier].Compare.
+// PinDigest captures a point-in-time view of the state, for hashing. The applier passes a PinDigest to its Compare
+// callback, which must not use it after returning.
 type PinDigest func() (fsm.Saver, error)
 
-// offerDigest calls a.Compare if the configuration has a new request to compare digests of the members' states. The
-// argument is true if the entry with that request was applied just now. Otherwise, as after restoring a snapshot, the
-// state may be past that entry, and this member provides no digest.
+// offerDigest calls a.Compare if a new configuration entry asks all members to hash their state, to detect divergence.
+// Pass exact=true if that entry was applied just now. Otherwise, for example after restoring a snapshot, the state may
+// include later commands, so this member provides no hash.
 func (a *Applier) offerDigest(exact bool) {
 	at := a.members.Verification.Pending
 	if at <= a.offered || a.Compare == nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrCatchingUp means that no snapshot can be taken yet, because a [fsm.Durable] state machine already contains entries
-// that the applier has not replayed since the restart.
+// ErrCatchingUp means that no snapshot can be taken yet, because the member is still replaying its log after a restart.
+// The replay must first reach the index that the state machine has in its own storage ([fsm.Durable]).
 var ErrCatchingUp = fmt.Errorf("%w: this member has just started, and still reads the entries "+
 	"that its state machine has already; try again later", raft.ErrBusy)
 
@@ -32,18 +32,18 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 	return a.kept, err
 }
 
-// Lacks reports whether a snapshot is unusable because it has only metadata (see [Cut].Mark), and the state machine has
-// lost the state that the snapshot refers to.
+// Lacks reports whether a metadata-only snapshot is unusable. Such a snapshot relies on the state machine's own storage
+// for the data, so it is unusable if that storage is behind the snapshot.
 func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 	return meta.Mark && meta.State > a.kept && !a.witness
 }
 
-// NeedsState reports whether Restore would read the state in a snapshot, and not only its
-// configuration and sessions.
+// NeedsState reports whether restoring the snapshot requires reading its state machine data. If not, [Applier.Restore]
+// loads only the configuration and the client sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
-	// The entries after meta.State, up to meta.Last, contain no command, so a state machine normally never reports an
-	// index between the two. If it does, the member may have crashed while test-restoring a backup ([Trial]), and the
-	// state can't be trusted.
+	// Distrust the state machine if its index (a.kept) lies between the snapshot's last command (meta.State) and last
+	// entry (meta.Last). No command has such an index. The member may have crashed while testing a backup ([Trial]),
+	// and left the backup's data in the state machine.
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
 	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }

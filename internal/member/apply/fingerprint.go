@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// fingerprint summarizes a command's result and everything that the result refers to, unexported fields included. It
-// shows whether the result is safe to encode, whether the encoding is lossless, and whether the result has changed
-// since. It is meaningful only within this process.
+// fingerprint is a deep hash of a command's result, including unexported fields, with flags that say whether the result
+// is safe to encode. Comparing two fingerprints reveals whether the result was modified, or lost data in encoding.
+// Fingerprints are comparable only within one process.
 type fingerprint struct {
 	// sum is a hash of the value. Equal values of the same type have equal hashes.
 	sum   uint64
@@ -20,8 +20,8 @@ type fingerprint struct {
 	// be in concurrent use.
 	guarded bool
 	huge    bool // the value exceeds the limits, so sum is meaningless
-	// varied is true if gob might encode some values of this type losslessly, but not others. It is false if the value
-	// has only booleans, integers and strings, in exported fields of types without methods.
+	// varied is true if one lossless gob round trip of this value proves nothing about other values of its type. It is
+	// false only for simple types: booleans, integers and strings, in exported fields of types without methods.
 	varied bool
 }
 

@@ -9,7 +9,8 @@ const (
 	keptResults = 1 << 15
 	// firstResults is the initial size of the ring buffer that caches recent results.
 	firstResults = 1 << 4
-	// spareResults is the largest size at which the ring buffer of results stays allocated while caching is off.
+	// spareResults limits the memory of an unused result cache. When caching is turned off, a buffer with more slots
+	// than this is freed, and a smaller one is kept for reuse.
 	spareResults = 1 << 12
 	keptRuns     = 64
 )
@@ -103,17 +104,19 @@ func (h *history) jump(next raft.Index, last raft.LogID) {
 	h.begin(run{last.Index, last.Term})
 }
 
-// lookup returns the result of an entry. known is false if the result is no longer kept, or if a different entry was
-// applied at that index. term is the term of the entry that was applied there, or 0 if that is unknown.
+// lookup returns the cached result of the given entry. It returns false if the result was evicted, or if a different
+// entry was applied at that index. It also returns the term of the entry that was actually applied at that index, or 0
+// if the term is unknown.
 func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) {
 	for i, r := range h.runs {
 		if r.first > at.Index {
 			break
 		}
 		term = r.term
-		// Term 0 stands for entries that a snapshot has replaced. Their terms are unknown, but at most the term of the
-		// snapshot's last entry. If the requested entry has exactly that term, the same leader wrote it, so the
-		// snapshot includes it (§5.3, Log Matching). If it has a later term, the snapshot can't include it.
+		// Term 0 means that a snapshot replaced the entry, so its term is unknown. If at.Term is at least the
+		// snapshot's last term, return the snapshot's term instead, because the caller then draws the right conclusion.
+		// Equal terms mean that the snapshot includes the requested entry (§5.3, Log Matching). A higher at.Term means
+		// that it can't.
 		if term == 0 && i+1 < len(h.runs) && h.runs[i+1].term <= at.Term {
 			term = h.runs[i+1].term
 		}

@@ -4,10 +4,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Lead reports the term in which this member is the leader. A term of 0 means that it does not lead, and cause says
-// why. The state machine's OnLeaderStart is called when the first entry of that term is applied, because only then does
-// the state contain everything that earlier leaders acknowledged (§8). Each OnLeaderStart is followed by one
-// OnLeaderStop. Intermediate changes may be skipped.
+// Lead tells the applier that this member is the leader in the given term. Term 0 means that it is not the leader, for
+// the given cause.
+//
+// The applier calls the state machine's OnLeaderStart when it applies the term's first entry, because only then does
+// the state include all writes of earlier leaders (§8). Each OnLeaderStart is followed by one OnLeaderStop. A brief
+// period of leadership may cause neither call.
 func (a *Applier) Lead(term raft.Term, cause error) error {
 	a.leads = term
 	if a.started != 0 && a.started != term {

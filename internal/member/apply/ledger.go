@@ -21,7 +21,7 @@ type Ledger struct {
 	listed []raft.Index
 }
 
-// maxListed limits the number of log indexes in Ledger.listed, so that they take at most 1 MiB.
+// maxListed limits how many log indexes a [Ledger] stores, which bounds its memory to 1 MiB.
 const maxListed = 1 << 17
 
 // Ledger returns the applier's record of which applied entries took effect.
@@ -83,8 +83,9 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 	return command, false, nil
 }
 
-// takeSession updates the client session table for the entry at index i, and returns the result of [sessions.take]. If
-// the entry's command must not be executed, for instance as a duplicate, takeSession records that in the [Ledger].
+// takeSession updates the client session table for the entry at index i. It returns nil if the state machine must
+// execute the entry's command, and otherwise the entry's outcome. Skipped commands, such as duplicates, are recorded in
+// the [Ledger].
 func (a *Applier) takeSession(i raft.Index, c *message.Session) *settled {
 	known := a.sessions.take(a.asSent(c))
 	if known != nil && c.Op == message.SessionCommand {

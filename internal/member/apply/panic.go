@@ -75,7 +75,7 @@ type withoutArgument struct {
 // Error implements error.
 func (e withoutArgument) Error() string { return e.text }
 
-// Unwrap is for [errors.Is].
+// Unwrap returns the original error.
 func (e withoutArgument) Unwrap() error { return e.fault }
 
 // locatePanic returns the error for a panic of the state machine. The error names the entry, or else the batch, that

@@ -12,14 +12,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Staged is a backup that arrives in chunks, one for each [raft.EntryRestore].
+// Staged is temporary storage in which a member reassembles a backup. The backup arrives through the log, with one
+// chunk in each [raft.EntryRestore].
 type Staged interface {
 	io.Writer   // appends the next chunk
 	io.ReaderAt // reads the chunks that were appended
-	// Verify reads the whole backup. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if the data is not a
-	// backup of this group. Any other error concerns only this member.
+	// Verify reads and validates the whole backup. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if the
+	// data is not a valid backup of this group. Any other error is a local problem, which other members may not have.
 	Verify() error
-	// The methods of Snapshot may be used only after Verify has succeeded.
+	// Snapshot reads the reassembled backup. Use it only after the Verify method has succeeded.
 	Snapshot
 	io.Closer // discards the backup
 }
@@ -43,7 +44,8 @@ func (r *RestoringError) Error() string {
 // Unwrap returns [raft.ErrBusy].
 func (r *RestoringError) Unwrap() error { return raft.ErrBusy }
 
-// ErrRestoreEnded is the result of a log entry whose backup chunk does not continue the restore in progress.
+// ErrRestoreEnded rejects a chunk of a backup, because the chunk's restore is no longer in progress, or because an
+// earlier chunk is missing.
 var ErrRestoreEnded = errors.New("restore aborted or superseded")
 
 // staging tracks a backup that is being reassembled from chunks in log entries.
@@ -74,12 +76,15 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	switch {
 	case errors.Is(err, raft.ErrCorrupt):
 		return err, true
-	case err != nil: // other members may understand the chunk, so this member must not skip it
+	// A newer release may be able to decode this entry. Skipping it could make the members diverge, so the code below
+	// fails this member.
+	case err != nil:
 	case c.Last && c.ID == s.done:
 		return nil, true
 	case c.Number == 0 && !c.Abandon && e.Index == a.kept:
-		// The state machine reports this entry's index only if the member stopped while test-restoring a backup. It
-		// then contains that backup instead of the real state.
+		// The member crashed while it had temporarily restored a backup as a test ([Trial]). Nothing else leaves the
+		// state machine at this entry's index. The state machine still contains the backup instead of the group's
+		// state.
 		err = errLeftByTrial
 	case c.Number == 0 && !c.Abandon && (s.backup == nil || c.ID != s.ID):
 		a.discard()
@@ -106,7 +111,7 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	s.Newest = e.Index
 	s.next++
 	s.bytes += uint64(len(c.Data))
-	s.sum.Write(c.Data) // a hash never fails
+	s.sum.Write(c.Data)
 	if !c.Last {
 		return nil, true
 	}
@@ -127,8 +132,9 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		known, err = a.readSessions(s.backup)
 	}
 	if err != nil {
-		// Reject the backup only for a defect that every member will find. Otherwise other members may restore it, for
-		// instance because they know a newer format, so this member must fail rather than diverge.
+		// All members must agree on whether the backup is restored. So reject it only if the backup itself is invalid,
+		// which every member will detect. On any other error, such as a format that only newer releases can read, this
+		// member must fail, because the others may restore the backup.
 		foreign := errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrWrongCluster)
 		if foreign && s.intact() {
 			return fmt.Errorf("apply: backup rejected: %w", err), true
@@ -139,8 +145,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	backup := a.placed(s.backup, e.ID())
 	a.time, a.restored = backup.meta.Time, backup.meta.Restored
 	if e.Index > a.kept {
-		// The member that sent the backup has checked that its state machine can read it, so the other members will
-		// restore it. If this member can't, it must fail rather than keep a different state.
+		// An error here is fatal. The backup was tested before it was sent, so the other members will restore it, and
+		// this member would diverge if it continued with its old state.
 		if err := a.machine.Restore(backup); err != nil {
 			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
 				"group has accepted the backup: check the disk, and start this member with a program that "+
@@ -150,8 +156,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		a.kept = e.Index
 	}
 	a.configure(a.members)
-	// Switch to the backup's client sessions. The restore undoes all later commands, so their retries must not be
-	// treated as duplicates.
+	// Replace the client session table with the one in the backup. Commands that were applied after the backup was
+	// taken are now undone, so their retries must not be treated as duplicates.
 	a.sessions = known
 	s.done = s.ID
 	a.ledger.note(e.Index)

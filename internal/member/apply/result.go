@@ -10,14 +10,16 @@ import (
 	"sync"
 )
 
-// result is a command's result, stored in its client session in case the command is retried. The value is encoded as
-// soon as the command is applied, because the caller may modify it, and because snapshots include it.
+// result is a command's result, stored in its client session in case the command is retried. It is encoded immediately,
+// because the caller may modify the value, and because snapshots include results.
 //
-// A value without a lossless encoding is kept as a Go value instead. It is lost if it is modified, or if the member
-// restarts. An error is stored in both forms, so that errors.Is keeps working while the Go value is available.
+// If encoding would lose data, the Go value is stored instead. Such a result becomes unavailable if the value is
+// modified or the member restarts. An error is stored both encoded and as a Go value, because errors.Is needs the Go
+// value.
 type result struct {
 	encoded []byte // nil if the value has no encoding
-	// live keeps the result as a Go value. It is nil if the encoded form suffices. A result with neither form is lost.
+	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly. If this field
+	// and the encoding are both nil, the result is no longer available.
 	live *live
 }
 
@@ -28,12 +30,12 @@ type live struct {
 	was   fingerprint
 }
 
-// liveBytes is the minimum size that a result kept as a Go value counts towards the memory limit. Such a value may
-// retain more memory than reflection can measure.
+// liveBytes is the minimum size estimate for a command result that is cached as a Go value instead of encoded. The
+// estimate is generous, because such a value may retain memory that reflection can't measure.
 const liveBytes = 16 << 10
 
-// The first byte of an encoded result says what follows. The numbers are part of the disk format. Every release treats
-// an unknown number as a lost result.
+// These type tags are the first byte of an encoded command result, and are part of the disk format. A release that
+// reads an unknown tag reports the result as unavailable.
 const (
 	resultNil   = 0
 	resultFalse = 1
@@ -100,12 +102,13 @@ func otherResult(value any) (r result) {
 	return r
 }
 
-// faithfulTypes caches each [reflect.Type] whose values are known to survive a gob round trip. Values of these types
-// need not be decoded again as a test, which takes much longer than encoding them.
+// faithfulTypes is the set of types ([reflect.Type]) that gob is known to encode losslessly. Values of other types are
+// decoded after encoding, to verify that nothing was lost. The set avoids that slow step.
 var faithfulTypes sync.Map
 
-// encodeFaithfully returns the gob encoding of value, or nil if that does not decode to an equal value. Gob drops
-// unexported fields, flattens pointers, and turns empty values and pointers to zero into nil.
+// encodeFaithfully returns the gob encoding of value, or nil if decoding would not reproduce the value exactly. For
+// example, gob drops unexported fields, flattens pointers, and decodes empty slices and pointers to zero as nil. The
+// second argument is the value's fingerprint.
 func encodeFaithfully(value any, was fingerprint) []byte {
 	b, err := encodeGob(value)
 	if err != nil {
@@ -123,9 +126,9 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError encodes the text of an error. It returns nil if the Error method panics. It also returns nil for a value
-// that stands for success, such as a nil *MyError or an error code of 0, because the text would be decoded as a real
-// error.
+// encodeError encodes the text of err, or returns nil if err.Error panics. It also returns nil if err holds a zero
+// value, such as a nil *MyError or an error code of 0. Such a value means success, but its text would be decoded as a
+// failure.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil
@@ -157,7 +160,8 @@ func (r *result) value() (any, error) {
 	case kind <= resultTrue && len(b) == 0:
 		return kind == resultTrue, nil
 	case kind == resultInt && len(b) == 8:
-		if n := int64(binary.LittleEndian.Uint64(b)); int64(int(n)) == n { // int may have only 32 bits here
+		// Check for overflow, because int has only 32 bits on some machines.
+		if n := int64(binary.LittleEndian.Uint64(b)); int64(int(n)) == n {
 			return int(n), nil
 		}
 	case kind == resultInt64 && len(b) == 8:

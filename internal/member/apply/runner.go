@@ -18,13 +18,13 @@ type Runner struct {
 
 	workers *Workers // nil if the runner has its own goroutine
 	next    *Runner  // the next runner in the workers' queue
-	// wakeUps counts the signals of new work that have not been handled yet. While it is above 0, the runner is running
-	// or waiting for a worker.
+	// wakeUps counts the pending requests to check the runner's queue for new work. While it is above 0, the runner is
+	// already running or scheduled on the worker pool.
 	wakeUps atomic.Int64
 
-	// notified counts how many waiters in Runner.current have been given their result, or are about to get it. Waiters
-	// are notified in order, so Stop can tell from the count which of them remain. Stop then sets the count to
-	// takenByStop, which prevents further notifications.
+	// notified counts the waiters in the current batch that the applier has begun to notify. Waiters are notified in
+	// order, so the count tells [Runner.Stop] which of them are left. Stop stores the special value takenByStop, which
+	// prevents further notifications.
 	notified atomic.Int64
 
 	mu      sync.Mutex
@@ -95,17 +95,18 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
-// PinDuring runs f in another goroutine, and serves snapshot requests ([Runner.Pin]) until f returns. This lets f take
-// a snapshot while the applier waits for f. Only the applier's goroutine may call PinDuring, while it tests a backup
-// ([Trial]).
+// PinDuring lets the applier's goroutine wait for a function f that takes a snapshot. Calling f directly would
+// deadlock, because the same goroutine must serve the snapshot request ([Runner.Pin]). So PinDuring runs f in another
+// goroutine, and serves such requests until f returns. Call it only from the applier's goroutine, while testing a
+// backup ([Trial]).
 func (r *Runner) PinDuring(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f()
 	}()
-	// The loop below consumes wake-up signals without applying the work that they announce. Signal again on return, so
-	// that the work is not forgotten.
+	// Wake the runner again on return. The loop below may swallow a wake-up that was sent for newly queued entries,
+	// which would otherwise stay unapplied.
 	defer r.wakeUp()
 	for {
 		r.takePin()
@@ -129,11 +130,11 @@ func (r *Runner) takePin() {
 	}
 }
 
-// Stop makes the runner end after the entry or batch that is being applied. Stop returns at once, so that a hung state
-// machine can't block it; use [Runner.Ended] to wait. Nothing may be enqueued afterwards.
+// Stop makes the runner exit after the current entry or batch. It does not wait, because the state machine may hang;
+// use [Runner.Ended] to wait. Nothing may be enqueued afterwards.
 //
-// The caller must notify the returned waiters. The first slice has the waiters of committed commands, in log order. The
-// second has the [Late] waiters, whose commands may or may not be committed.
+// Stop returns the waiters that have no result yet, and the caller must notify them. The commands of the first slice
+// are committed, and in log order. The commands of the second slice may or may not be committed.
 func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,7 +163,8 @@ func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	return waiters, late
 }
 
-// claim reports whether the applier may notify the next waiter. It returns false once Stop has taken over the waiters.
+// claim reserves the right to notify the next waiter of its command's result. It returns false after [Runner.Stop],
+// whose caller notifies all remaining waiters instead.
 func (r *Runner) claim() bool {
 	n := r.notified.Load()
 	return n != takenByStop && r.notified.CompareAndSwap(n, n+1)
@@ -178,7 +180,7 @@ func (r *Runner) run() {
 	}
 }
 
-// drain does a runner's work on a worker, until there is no more.
+// drain processes the runner's queue until it is empty. It runs on a goroutine of the worker pool.
 func (r *Runner) drain() {
 	prefetch.Value(r)
 	prefetch.Value(r.applier)
@@ -233,13 +235,14 @@ func (r *Runner) abandon(now *Work, panicked any) {
 	now.finish(haltable{a}) // fails the remaining waiters
 }
 
-// finish waits for Stop, drops the remaining work, and tells the state machine that leadership has ended.
+// finish shuts the runner down. It blocks until [Runner.Stop] has been called, drops the queued work, and tells the
+// state machine that this member no longer leads.
 func (r *Runner) finish() {
 	<-r.stop
 	w, _ := r.swap()
 	w.Leads = r.applier.leads
-	// Run the remaining work only to close its queued snapshots. After Stop, no entry is applied and no waiter is
-	// notified.
+	// Close the snapshots that are still queued in w. The runner is stopped, so Do applies no entries and notifies no
+	// waiters.
 	w.Do(haltable{r.applier})
 	_ = r.applier.Lead(0, r.cause)
 	r.applier.discard()
@@ -250,7 +253,8 @@ func (r *Runner) finish() {
 func (r *Runner) swap() (w Work, shrinks bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	clear(r.current.Waiters) // under the lock, because Stop reads them
+	// Clearing these slices requires the lock, because [Runner.Stop] may read them concurrently.
+	clear(r.current.Waiters)
 	clear(r.current.Late)
 	r.begin(r.queue.Take(r.current))
 	shrinks, r.shrinks = r.shrinks, false

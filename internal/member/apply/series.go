@@ -13,9 +13,9 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession
 }
 
-// decodeSession decodes a client session entry. For a corrupt entry, the second result is a rejection, which is the
-// same on every member. An error means that a newer release may understand the entry, so this member must fail rather
-// than skip it.
+// decodeSession decodes a client session entry. If the entry is corrupt, every member rejects it, and the second result
+// is that rejection. If the entry may come from a newer release, decodeSession returns an error. This member must then
+// fail, because other members may apply the entry.
 func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
 	c, err = message.DecodeSession(e.Data)
 	switch {
@@ -27,7 +27,8 @@ func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error)
 	return c, nil, nil
 }
 
-// applySession applies a session entry outside of a batch. It returns false if the member has failed.
+// applySession applies one entry that begins a client session, ends it, or carries one of its commands. It returns
+// false after a fatal error.
 func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	c, known, err := decodeSession(e)
 	if err != nil {
@@ -66,11 +67,13 @@ type series struct {
 	commands []raft.Entry
 }
 
-// part is a session entry in a batch.
+// part describes one client session entry within a batch of entries that is being applied.
 type part struct {
 	position int // the entry's position in the batch
 	session  message.Session
-	known    *settled // the outcome, or nil if the command must be applied
+	// known is the entry's outcome if the state machine is not needed, as for a duplicate command. It is nil if the
+	// command must be executed.
+	known *settled
 }
 
 func (s *series) reset() {
@@ -79,13 +82,15 @@ func (s *series) reset() {
 	s.parts, s.commands = s.parts[:0], s.commands[:0]
 }
 
-// admit adds a session entry to the batch. It returns false if the entry depends on the outcome of another entry in the
-// batch, or if this member can't decode it.
+// admit adds a client session entry to the batch that is being assembled for ApplyBatch. It returns false if this
+// member can't decode the entry, or if the entry is a retry of a command in the same batch, whose result is not known
+// yet.
 func (a *Applier) admit(position int, e *raft.Entry) bool {
 	c, known, err := decodeSession(e)
 	switch {
 	case position > 0 && (err != nil || a.sessions.applying(&c)):
-		// End the batch before this entry, which is either undecodable or a duplicate of a command in the batch.
+		// End the batch before this entry. Either the entry can't be decoded, or it is a retry that needs the result of
+		// an earlier command in this batch.
 		return false
 	case err != nil:
 		a.fault = err
@@ -139,8 +144,8 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 	}
 }
 
-// answer notifies a waiter of an entry's result. The value is either the state machine's result, or a *[settled] if the
-// client session table supplied the outcome, as for a duplicate command.
+// answer passes an entry's result to the waiter w. The value normally comes from the state machine. If the command was
+// not executed, for example because it is a duplicate, the value has the type *settled, and is unwrapped first.
 func (a *Applier) answer(w Waiter, at raft.LogID, value any) {
 	s, ok := value.(*settled)
 	if !ok {

@@ -22,8 +22,8 @@ type SessionLimits struct {
 var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
 
 const (
-	// SessionWindow limits how far the number of a session's newest command may be ahead of its oldest unanswered
-	// command.
+	// SessionWindow limits the outstanding commands of a client session: their sequence numbers must fit into a sliding
+	// window of this size.
 	SessionWindow = 1024
 	// maxResultBytes limits the total size of the stored results. Beyond it, the results of the least recently used
 	// sessions are dropped, but the sessions stay.
@@ -87,7 +87,7 @@ func (s *session) find(number uint64) (i int, found bool) {
 	})
 }
 
-// applying reports whether the same command is already in the batch that is being assembled.
+// applying reports whether c is a retry of a command that is in the current batch, and so has no result yet.
 func (t *sessions) applying(c *message.Session) bool {
 	e := t.byID[c.ID]
 	if e == nil || c.Op != message.SessionCommand {
@@ -144,7 +144,7 @@ func (t *sessions) take(c *message.Session) *settled {
 	return nil
 }
 
-// again returns the outcome of a command that was applied before.
+// again returns the stored outcome of a command, as the reply to a retry.
 func (a *answer) again() *settled {
 	value, err := a.result.value()
 	if err != nil {
@@ -163,7 +163,7 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	s := e.Value.(*session)
 	i, found := s.find(c.Number)
 	if !found {
-		// The result need not be stored: a later entry of the same batch has declared that the client won't retry this
+		// Drop the result. The client has already declared, in a later entry of this batch, that it won't retry the
 		// command.
 		return
 	}

@@ -44,8 +44,8 @@ func (t *sessions) encode() []byte {
 	return b
 }
 
-// decodeSessions decodes what encode returned. An error wraps [raft.ErrCorrupt], unless the reason
-// is an unknown version.
+// decodeSessions decodes the client session table of a snapshot. All errors wrap [raft.ErrCorrupt], except the error
+// for an unknown format version.
 func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 	t := newSessions(limits)
 	if len(b) == 0 {

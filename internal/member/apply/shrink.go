@@ -23,7 +23,8 @@ func (r *Runner) Shrink() {
 	r.wakeUp()
 }
 
-// shrink frees the buffers. All waiters of the current work must have been notified.
+// shrink frees the runner's reusable buffers. It discards r.current, so all waiters in that batch must already have
+// their results.
 func (r *Runner) shrink() {
 	r.applier.Shrink()
 	r.mu.Lock()

@@ -36,7 +36,7 @@ func (c *Cut) Meta() raft.SnapshotMeta {
 		State: c.State, Mark: c.Mark, Restored: c.Restored}
 }
 
-// Snapshot is a snapshot or a backup, including the session table, which the state machine does not see.
+// Snapshot reads a snapshot or a backup. Besides the state machine's data, it gives access to the client session table.
 type Snapshot interface {
 	fsm.SnapshotReader
 	Sessions() ([]byte, error) // returns the encoded session table, as in [Cut]
@@ -50,12 +50,13 @@ type Restoration struct {
 	Done func()
 }
 
-// Pin captures a point-in-time view of the state, from which a snapshot can be written. An error from the state
-// machine's Snapshot method is returned and the member continues, but a panic fails the member. While a backup is being
-// restored, the error is a [*RestoringError].
+// Pin captures a point-in-time view of the state, from which a snapshot can be written.
 //
-// A [fsm.Durable] state machine stores its own state. Unless withState is true, Pin only makes it sync that state, and
-// returns the index and other metadata without the state.
+// If the state machine has its own storage ([fsm.Durable]) and withState is false, Pin only syncs that storage and
+// captures metadata.
+//
+// Pin returns a [*RestoringError] while a backup is being restored. An error from the state machine's Snapshot method
+// is not fatal to the member, but a panic is.
 func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	switch {
 	case a.fault != nil:
@@ -79,9 +80,9 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}()
 	err = a.makeDurable()
 	state := a.kept
-	// A backup is about to be test-restored, so take a full snapshot, and label its state with the current index. The
-	// test runs at a lower index. After a crash during the test, the state machine is therefore behind this snapshot,
-	// and is restored from it.
+	// This snapshot will undo a test restore of a backup ([Trial]), so it must contain the full state. Label that state
+	// with the applied index, which is higher than the index that the backup gets. If the member crashes during the
+	// test, it then finds its state machine behind the snapshot, and restores the snapshot.
 	if a.trying {
 		withState, state = true, a.applied.Index
 	}
@@ -105,8 +106,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		mark, a.restored}, nil
 }
 
-// pause calls pin, which is the state machine's Snapshot or Digest method. No entries are applied during that call, so
-// pause reports its start and end to the Pausing callback.
+// pause calls the given function, which is the state machine's Snapshot or Digest method. That call blocks the applying
+// of entries, so its start and end are reported through the a.Pausing hook.
 func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver, error) {
 	if a.Pausing != nil {
 		defer a.Pausing(method)()

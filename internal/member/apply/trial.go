@@ -7,24 +7,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trial is a test restore of a backup on one member. It checks that the state machine can read the backup before the
-// backup is sent to the other members. A Trial is valid during a call of [Applier].Try.
+// Trial tests whether the state machine can read a backup, by restoring it temporarily on one member before it is sent
+// to the others. A Trial is valid only during a call of [Applier].Try.
 //
-// A trial needs two log entries with no command between them. The first begins a dummy restore without data, and the
-// second aborts it. On other members, and when replayed after a restart, these entries change nothing. The testing
-// member restores the backup at the first entry's index, and restores its real state at the second entry's index.
+// The test reserves two log indexes, with no command between them. To do so, it appends one entry that begins an empty
+// restore and one that aborts it. These entries have no effect on other members, or when the log is replayed. The
+// testing member restores the backup at the first index, and its previous state at the second.
 //
-// Using two indexes keeps the state machine's applied index increasing. It also reveals a crash during the test: a
-// [fsm.Durable] state machine that reports the first index does not contain the real state.
+// With two indexes, the state machine's applied index keeps increasing, and a crash during the test is detectable: a
+// [fsm.Durable] state machine that restarts at the first index still contains the backup.
 type Trial struct {
-	// ID is the restore ID in the two log entries that trigger this test restore.
+	// ID identifies this test of a backup. It comes from the log entries that requested the test.
 	ID    uint64
 	a     *Applier
 	first raft.LogID
 }
 
-// Verdict says whether a backup has passed its test restore ([Trial]). The testing member returns it as the result of
-// the log entry that ends the test.
+// Verdict is the outcome of testing whether the state machine can read a backup ([Trial]). It is delivered like a
+// command's result, to the proposer of the log entry that triggered the test.
 type Verdict struct {
 	// Err is the reason why the backup was rejected. It is nil if the backup can be restored.
 	Err error
@@ -33,15 +33,18 @@ type Verdict struct {
 // ErrUnreadable means that the state machine rejected a backup in the test ([Trial]) that precedes a restore.
 var ErrUnreadable = fmt.Errorf("%w: the state machine can't read the backup", raft.ErrFormat)
 
-// abort applies an entry that cancels a restore, and discards the chunks received so far. Such an entry also triggers
-// the test of a backup ([Trial]), so abort calls a.Try if no command was applied since the restore began.
+// abort applies an entry that cancels the restore of a backup, and discards the chunks received so far.
+//
+// Beginning a restore and cancelling it, with no command in between, is also how a member requests a test of a backup
+// ([Trial]). In that case abort calls a.Try.
 func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	t := Trial{a.staging.ID, a, raft.LogID{Term: a.staging.term, Index: a.staging.First}}
 	a.discard()
 	if a.Try == nil || a.kept >= t.first.Index {
 		return nil, true
 	}
-	// Count this entry as applied already, so that the snapshot taken before the backup is tested includes it.
+	// Advance the applied index to e now. a.Try may take a snapshot before it tests the backup, and that snapshot must
+	// end at e.
 	a.applied, a.trying = e.ID(), true
 	if a.Progress != nil {
 		a.Progress(e.Index)
@@ -68,7 +71,8 @@ func (t Trial) Check(backup Snapshot) *Verdict {
 	return nil
 }
 
-// checkBackupVersion refuses a backup that some members may not understand.
+// checkBackupVersion rejects a backup whose application version is newer than the group's, because some members may be
+// unable to read it.
 func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	if v := backup.Configuration.Version; v > a.members.Version {
 		return fmt.Errorf("%w: the backup is of version %d, but the group has version %d: upgrade all "+
@@ -83,18 +87,18 @@ func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 	return own.Last == t.a.applied && own.State == own.Last.Index && !own.Mark
 }
 
-// Run tests the backup by restoring it into the state machine. It then undoes the test by restoring the second
-// argument, a durable snapshot of the member's real state. It does so even if the test fails, because a failed Restore
-// may have replaced a part of the state. Nobody may read the state during Run.
+// Run tests whether the state machine can restore the backup. The second argument must be a durable snapshot of the
+// state before the test. Run always restores that snapshot afterwards, because even a failed restore may have
+// overwritten a part of the state. Nobody may read the state during Run.
 //
-// If the real state can't be restored, the member fails and Run returns nil.
+// If the snapshot can't be restored, the member fails and Run returns nil.
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
 	refusal := a.machine.Restore(a.placed(backup, t.first))
 	err := a.machine.Restore(own)
 	if a.kept = a.applied.Index; err == nil && a.durable != nil {
-		// Applied makes the state machine sync its storage. Without the sync, a power loss could revert it to the
-		// backup that was just tested.
+		// Call Applied only for its side effect, which is to sync the state machine's storage. Otherwise a power loss
+		// could bring back the data of the backup that was just tested.
 		_, err = a.durable.Applied()
 	}
 	if err != nil {

@@ -27,8 +27,9 @@ func findTyped(sm fsm.StateMachine) typedMachine {
 	return nil
 }
 
-// asSent returns a session's command as the client submitted it, so that a retry has the same bytes as the original. It
-// strips the data that package typed may add before proposing a command, which can differ between attempts.
+// asSent returns c with the command exactly as the client submitted it. Package typed may add data to a command before
+// proposing it, and that data can differ between retries. Stripping the data lets deduplication see that a retry equals
+// the original.
 func (a *Applier) asSent(c *message.Session) *message.Session {
 	if a.typed == nil {
 		return c

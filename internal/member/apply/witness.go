@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// NewWitness returns an applier for a witness, a member without a state machine, starting after the given index. The
-// applier tracks configuration entries, and skips all others. Its snapshots contain only metadata, so a member with a
-// state machine never starts from one of them.
+// NewWitness returns an applier for a witness, a member without a state machine. The applier starts after the given
+// index, and applies only configuration entries. Its snapshots are flagged as metadata-only, so that an ordinary member
+// can't mistake one for an empty state.
 func NewWitness(applied raft.Index) *Applier {
 	a := New(noState{}, applied)
 	a.witness, a.Version = true, math.MaxUint32

@@ -9,15 +9,17 @@ type Work struct {
 	Entries []raft.Entry
 	Waiters []Waiter     // one for each entry, nil where nobody waits
 	Restore *Restoration // a snapshot to restore after Entries, or nil
-	Late    []Late       // the waiters that arrived after their entries were enqueued
-	Leads   raft.Term    // the term in which this member is the leader, or 0
-	Cause   error        // why the member no longer leads
+	// Late holds the waiters of forwarded commands whose log position became known only after that position was queued
+	// for applying.
+	Late  []Late
+	Leads raft.Term // the term in which this member is the leader, or 0
+	Cause error     // why the member no longer leads
 	// Keep makes the applier cache recent results, for commands that were forwarded to the leader. See
 	// [Applier.KeepResults].
 	Keep bool
 
-	// kept is true if any batch merged into this Work had Keep set. Results must then be cached while the entries are
-	// applied.
+	// kept is true if any batch that was merged into this Work asked for command results to be cached. Work.Keep
+	// reflects only the newest batch, but the entries of the earlier batches need the cache too.
 	kept     bool
 	restores []restore
 
@@ -33,7 +35,8 @@ type restore struct {
 	Restoration
 }
 
-// Late is a waiter that arrived after its entry was enqueued. See [Applier.Answer].
+// Late is the waiter of a forwarded command for which the leader's reply arrived late: the entry at the command's index
+// was already queued or applied. [Applier.Answer] looks up its result.
 type Late struct {
 	At     raft.LogID
 	Waiter Waiter

@@ -80,8 +80,8 @@ func (w *Workers) call() {
 	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
 }
 
-// work is the main loop of a worker goroutine. A state machine may end the goroutine with runtime.Goexit, so the pool
-// never relies on a busy worker to return to the queue.
+// work is the main loop of a worker goroutine. The pool must not assume that a busy worker will ever take more work,
+// because a state machine may kill the goroutine with runtime.Goexit.
 func (w *Workers) work() {
 	wake := make(chan struct{}, 1)
 	for called := true; called; _, called = <-wake {

@@ -20,7 +20,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is a member with its inputs. It refers to nothing else, so a deep copy of it is an independent member.
+// Member wraps a [member.Member] and its queued inputs. It has no references to outside state, so a simulation can fork
+// it with a deep copy.
 type Member struct {
 	*member.Member[*command]
 
@@ -28,7 +29,7 @@ type Member struct {
 	levels   member.Levels
 	requests uint64 // the number of admin requests so far
 
-	// applied is set if the applied index has advanced since the last call of Member.Feed.
+	// applied is set if the applied index has advanced, and the Raft core has not been told yet.
 	applied bool
 	// turning is true from the time that the member gets an input until all resulting outputs have been taken.
 	turning bool
@@ -38,7 +39,7 @@ type Member struct {
 
 type inputs = member.Inputs[*command]
 
-// Start starts a member from a stored log and a snapshot. The entries that the snapshot covers count as applied.
+// Start creates a member from a stored log and a snapshot. Its applied index starts at the snapshot's last index.
 func Start(
 	o core.Options, now time.Duration, log logmanager.Stored, snapshot raft.SnapshotMeta,
 ) (*Member, error) {
@@ -61,11 +62,10 @@ func (m *Member) feed(now time.Duration) {
 	invariant.Check(err == nil, "a plain disk can be read")
 }
 
-// Take fills o with the next output, and reports whether there is one.
+// Take stores the member's next output in o, and reports whether there is one.
 //
-// When the outputs run out, it also asserts that the member's optimizations lose no work. Asking the core again must
-// yield no output. Nor must a finished write or an applied entry, if [member.Awaits] says that it need not wake the
-// member.
+// When there is none, Take asserts that the member's optimizations have hidden no work. It polls the Raft core once
+// more, and delivers any progress for which [member.Awaits] suppressed the wake-up. Neither step may produce output.
 func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	if m.turning {
 		if m.Dispatch(now, o) {
@@ -83,7 +83,8 @@ func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
 	deadline := m.Deadline()
 	m.feed(now)
-	// Output is legitimate if the member was waiting for this progress, or if time has passed or a timeout is due.
+	// The member may have new output if it had asked to be woken by this log write or applied entry, if time has
+	// passed, or if a timeout is due. In all other cases, assert below that it has none.
 	if awaited || now > m.endedAt || now >= deadline {
 		return m.Take(now, o)
 	}
@@ -140,7 +141,7 @@ func (m *Member) Read(now time.Duration) {
 	m.feed(now)
 }
 
-// Fetched answers a fetch.
+// Fetched delivers the log entries that the member asked to read from disk with the request f.
 func (m *Member) Fetched(now time.Duration, f core.Fetch, entries []raft.Entry) {
 	m.in.Fetched = append(m.in.Fetched, member.Fetched{Fetch: f, Entries: entries})
 	m.feed(now)
@@ -162,7 +163,7 @@ func (m *Member) Installed(now time.Duration, meta raft.SnapshotMeta, available 
 	m.feed(now)
 }
 
-// Change asks for a change of the membership, and returns its id in [core.Output].Changes.
+// Change requests a membership change. Its outcome will appear in [core.Output].Changes under the returned ID.
 func (m *Member) Change(now time.Duration, ifIndex raft.Index, edits ...message.Edit) (id uint64) {
 	return m.ask(now, member.AdminRequest{Op: member.OpChangePeers, Edits: edits, IfIndex: ifIndex})
 }
