@@ -8,34 +8,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ForeignIncarnation is the incarnation of every data directory in a group with members of another Raft library, whose
-// protocol can't distinguish data directories. In such a group every vote counts, as in the Raft paper, so a member
-// whose disk was replaced must be removed before it comes back.
+// ForeignIncarnation is the fixed data directory ID ([raft.Incarnation]) in a group that includes members of another
+// Raft library. The ID is normally random and reveals a replaced disk, but the other library's protocol can't carry it.
+// So in such a group, a member whose disk was replaced must be removed before it rejoins.
 const ForeignIncarnation = 1
 
-// GivenUpIncarnation is a reserved incarnation (the ID of a data directory). A member stores it when it stops
-// permanently because a forced recovery (ResetPeers) has excluded it from the group.
+// GivenUpIncarnation marks a member that has stopped permanently, because a forced recovery (ResetPeers) excluded it
+// from the group. The member stores this value in place of its data directory's random ID ([raft.Incarnation]).
 const GivenUpIncarnation = math.MaxUint64
 
-// PortableLife is the fixed life ID of all groups that are stored in another Raft library's format. A life ID is
-// normally random, and distinguishes groups that were bootstrapped under the same name, but that format has no field
-// for it. The value's lowest bits mean "assigned to an existing group", as opposed to "chosen at bootstrap".
+// PortableLife is the value of Configuration.Life for all groups that are stored in another Raft library's format. Life
+// is normally a random ID that distinguishes groups with the same name, but that format can't store it. The low bits of
+// such an ID record how it was created, and 1 means that it was assigned after bootstrap.
 const PortableLife = 1
 
-// WithOrigin returns the initial configuration of a group with its Origin set. The origin is the same on all members if
-// they list the same peers in the same order.
+// WithOrigin returns a group's initial configuration with the Origin field set to its checksum, which identifies the
+// group. Members compute the same checksum if they list the same peers in the same order.
 func WithOrigin(first raft.Configuration) raft.Configuration {
 	first.Origin = 0
 	first.Origin = max(1, raft.Checksum(raft.EncodeConfiguration(first)))
 	return first
 }
 
-// Imported returns the initial configuration of a group that is created from a backup. It computes a new Origin, the
-// checksum that identifies a group, from the peers and the backup. So members that import the same backup with the same
-// peers accept each other, while the old group's members, of any release, reject them.
+// Imported returns the initial configuration of a group that is created from a backup. Members talk to each other only
+// if they have the same Origin, a checksum that Imported computes from the peers and the backup. Members that import
+// the same backup with the same peers therefore form a group. Members of the old group reject them, whichever release
+// they run.
 func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first.Index, first.Origin = backup.Configuration.Index, 0
-	// Hash only the fields of the old configuration that don't depend on which member wrote the backup.
+	// Members may import backups of the same state that different members wrote, and must still compute the same
+	// checksum. So hash only the configuration fields that are equal in all such backups.
 	old := raft.Configuration{
 		Origin: backup.Configuration.Origin, Incarnations: backup.Configuration.Incarnations,
 	}
@@ -46,20 +48,20 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
-// ImportedHeld is like [Imported], but for a held backup: a backup whose group starts with its background work
-// suspended (see snapshot.HoldExport).
+// ImportedHeld is like [Imported], but for a backup that snapshot.HoldExport has modified to suspend the application's
+// background work.
 //
-// A held backup has the same log position as its original, but a different state. So ImportedHeld returns a different
-// Origin (group identity) than Imported, to keep members with the two states from forming one group.
+// The modified backup has the same log position as the original, but a different state. ImportedHeld therefore computes
+// a different group identity (Origin), so that members that imported the two versions can't form one group.
 func ImportedHeld(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first = Imported(first, backup)
-	// Add 1, but skip 0 on overflow.
+	// Change the group's identity checksum by adding 1. On overflow, wrap to 1, because 0 means "not set".
 	first.Origin = first.Origin%math.MaxUint32 + 1
 	return first
 }
 
-// EmptyStart describes the initial snapshot of a group whose first entry has an index above 1. The snapshot contains
-// the empty state.
+// EmptyStart supports a new group that is configured to start its log at an index above 1. It returns the metadata of
+// an empty snapshot that stands in for all entries before that index.
 func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: index - 1}, State: index - 1}
 	meta.Configuration.Index = meta.Last.Index
@@ -67,14 +69,15 @@ func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {
 	return meta
 }
 
-// IsEmptyStart reports whether meta is a result of [EmptyStart].
+// IsEmptyStart reports whether meta describes the empty placeholder snapshot of a group whose log starts at an index
+// above 1. See [EmptyStart].
 func IsEmptyStart(meta raft.SnapshotMeta) bool {
 	start := EmptyStart(meta.Configuration, meta.Last.Index+1)
 	return meta.Last == start.Last && meta.Configuration.Origin == start.Configuration.Origin
 }
 
-// SetIncarnations records each voter's incarnation (the ID of its data directory) in c, as returned by number(id). If
-// the result is 0, the voter gets no record, so its vote does not count.
+// SetIncarnations records in c the ID of each voter's data directory ([raft.Incarnation]), which the callback supplies.
+// If the callback returns 0, no ID is recorded for that voter, and its votes don't count.
 func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	c.Incarnations = nil
 	for _, p := range c.Members() {
@@ -108,8 +111,9 @@ func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	return nil
 }
 
-// Successor derives a new incarnation (the ID of a data directory) from the previous one. A member switches to it when
-// its address changes, so that a copy of its directory at the old address can no longer vote. See [raft.Incarnation].
+// Successor derives a new data directory ID ([raft.Incarnation]) from the previous one. A member that moves to another
+// address may leave a copy of its directory behind, which could vote a second time. Switching to a new ID invalidates
+// that copy.
 func Successor(of uint64, random uint32) uint64 {
 	next := of<<32 | uint64(max(random, ForeignIncarnation+1))
 	if next == of {
@@ -118,8 +122,8 @@ func Successor(of uint64, random uint32) uint64 {
 	return next
 }
 
-// Succeeds reports whether [Successor] could have derived the first argument from the second. Both are IDs of data
-// directories, see [raft.Incarnation].
+// Succeeds reports whether the first data directory ID could have replaced the second when a member moved to another
+// address. See [Successor].
 func Succeeds(next, of uint64) bool {
 	return next != 0 && of != 0 && next != of && uint32(next>>32) == uint32(of)
 }
@@ -138,8 +142,9 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
-// CopyMetadata carries metadata over from the old configuration to the next one. It copies the group's application
-// version, and each remaining member's description, command schema, and result in the last consistency check.
+// CopyMetadata copies metadata from the old configuration to the next one: the group's application version, the
+// members' descriptions and command schemas, and the results of the last consistency check. It omits the data of
+// removed members.
 func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)

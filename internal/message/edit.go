@@ -34,12 +34,11 @@ type Edit struct {
 	Learners []raft.Peer // used only by EditReplace
 }
 
-// ApplyEdits returns c with the edits applied. The result is not joint, and has neither an index
-// nor incarnations, which the leader adds. It shares no memory with c and edits.
+// ApplyEdits returns a deep copy of c with the membership edits applied. Edits are idempotent. The result is the target
+// configuration, not a joint one. Its Index and Incarnations fields are left for the leader to fill in.
 //
-// Edits are idempotent. An error wraps [raft.ErrBadConfiguration]. It means that an edit
-// contradicts the configuration or another edit, for instance that it promotes a non-member, or
-// that no voter would be left that may lead.
+// ApplyEdits fails if edits contradict each other, if an edit is impossible (such as promoting a non-member), or if no
+// remaining voter could become leader. The error wraps [raft.ErrBadConfiguration].
 func ApplyEdits(c *raft.Configuration, edits []Edit) (raft.Configuration, error) {
 	target := c.Clone()
 	target.Index, target.Outgoing, target.Incarnations = 0, nil, nil
@@ -72,8 +71,8 @@ func errChangesKind(id raft.PeerID) error {
 		"new member with an empty directory", id)
 }
 
-// checkConflicts returns an error if two edits of the same peer contradict each other. Otherwise
-// their order does not matter.
+// checkConflicts returns an error if two edits contradict each other, for example by adding and removing the same peer.
+// Edits that pass this check can be applied in any order.
 func checkConflicts(edits []Edit) error {
 	const (
 		alone = 1<<EditAdd | 1<<EditAddLearner | 1<<EditRemove
@@ -152,15 +151,15 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 	return nil
 }
 
-// IncomingPriority is a reserved priority that marks a learner as the destination of a replica move. Learners have no
-// other use for a priority.
+// IncomingPriority is a reserved election priority. It marks a learner that package placement has added in order to
+// move a replica to another process. Learners don't stand for election, so their priority is otherwise unused.
 //
-// If a move is interrupted, package placement finds the mark in the group's configuration. So it can complete or cancel
-// the move without touching learners that the application has added. The value is stored, and must never change.
+// After an interrupted move, the marker distinguishes that learner from those that the application has added. The value
+// is stored on disk, and must never change.
 const IncomingPriority = 999_999_999
 
-// asVoter prepares p for promotion to voter. It clears the learner marker [IncomingPriority], which in a voter would
-// act as a very high election priority.
+// asVoter prepares p for promotion to voter. It resets the priority [IncomingPriority] to 0. That value only tags a
+// learner as the destination of a replica move, but would give a voter a very high election priority.
 func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	if p.Priority == IncomingPriority && c.IsLearner(p.ID) {
 		p.Priority = 0
@@ -168,8 +167,9 @@ func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	return p
 }
 
-// AsVoters returns a copy of peers for use as the next voters of c. It clears the learner marker [IncomingPriority],
-// which in a voter would act as a very high election priority.
+// AsVoters returns a copy of peers for use as the next voters of c. It resets the priority [IncomingPriority] to 0.
+// That value only tags a learner as the destination of a replica move, but would give a voter a very high election
+// priority.
 func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
 	voters := slices.Clone(peers)
 	for i, p := range voters {

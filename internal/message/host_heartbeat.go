@@ -2,8 +2,8 @@ package message
 
 import "time"
 
-// DigestBuckets is the number of buckets into which a [HostHeartbeat] divides the groups. It is part of the wire
-// format.
+// DigestBuckets is the number of hash buckets in a [HostHeartbeat]. Two processes compare one hash per bucket to find
+// the Raft groups about which they disagree. The number is part of the wire format.
 const DigestBuckets = 256
 
 // HostHeartbeat is the single heartbeat between two Hosts, however many groups they share. See package liveness.
@@ -11,8 +11,8 @@ type HostHeartbeat struct {
 	Run uint32 // chosen at random each time the sender starts; never 0
 	// Seq numbers the heartbeats since the sending process started.
 	Seq uint64
-	// Hears confirms that the sender is getting the receiver's heartbeats, by echoing their Run field. It is 0 while
-	// none arrive.
+	// Hears acknowledges the heartbeats that travel in the opposite direction. It echoes their random process ID
+	// (HostHeartbeat.Run), or is 0 while none arrive.
 	Hears uint32
 	// Addr is the sender's address. It is omitted once the receiver is known to have it.
 	Addr string
@@ -24,16 +24,19 @@ type HostHeartbeat struct {
 	Stalled  bool
 	DiskFull bool
 	Wall     uint64 // the sender's wall clock, see [raft.EncodeTime]
-	// Pings counts the pings that the sender has got from the receiver. Pings travel on the stream that carries log
-	// entries, so a rising count shows that this stream works.
+	// Pings is the number of pings that this process has received from the peer. Pings use the same stream as log
+	// entries, so a rising count tells the peer that its replication stream works.
 	Pings uint64
-	// Joins increases when the sending process has started a member that does not know its group's peers. Such a member
-	// can't contact its leader, so the increase prompts quiescent leaders on the receiver to probe it.
+	// Joins increases when the sending process starts a joining member, which knows no peers yet and so can't contact
+	// its leader. Idle leaders send no heartbeats, so the increase tells those in the receiving process to probe for
+	// the new member.
 	Joins uint64
 
-	// Digest lets two Hosts check that they agree on which groups rely on Host heartbeats instead of their own (see
-	// [Support]). It is the XOR of one hash per such group. While the two digests differ, Buckets narrows the
-	// difference down, with a digest for each bucket of groups. Otherwise Buckets is nil.
+	// Digest is a hash of the set of Raft groups that rely on these process-level heartbeats instead of their own (see
+	// [Support]). It is the XOR of one hash per group, and lets both processes check that they have the same set.
+	//
+	// Buckets is nil unless the digests differ. It then splits the set into buckets with one digest each, to locate the
+	// difference.
 	Digest  uint32
 	Buckets *[DigestBuckets]uint32
 }
@@ -41,9 +44,9 @@ type HostHeartbeat struct {
 // Bulk implements [raft.Body].
 func (*HostHeartbeat) Bulk() bool { return false }
 
-// Support is carried in a group's heartbeats and their replies. A leader and a follower use it to agree that the
-// heartbeats between their processes ([HostHeartbeat]) replace the group's own. It is zero if the sender does not run
-// in a node.Host.
+// Support lets a leader and a follower agree to replace their group's heartbeats with one shared heartbeat between
+// their processes ([HostHeartbeat]). It is a field of the group's heartbeats and their replies. It is zero unless the
+// sender runs in a multi-group process (node.Host).
 type Support struct {
 	// Run is the random ID that the sender's process chose at startup, as in [HostHeartbeat].
 	Run uint32

@@ -2,13 +2,13 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Hello tells a peer why its message was ignored. Mismatched means that the two members belong to different groups.
-// Recovery is the log entry of a committed forced recovery (ResetPeers) that the peer has missed.
+// Hello tells a peer why its message was ignored. The Mismatched field means that the two members belong to different
+// groups. The Recovery field identifies a committed forced recovery (ResetPeers) that the peer has missed.
 //
-// An empty Hello asks a leader to include its life ID, the random ID that distinguishes groups of the same name. A
-// leader omits that ID until the envelope of a message, such as this one, shows that the follower understands it.
-//
-// A quiescent follower also sends an empty Hello to ask its leader for a heartbeat.
+// A follower sends an empty Hello for two other purposes. One is to request a heartbeat in an idle group that has
+// stopped its heartbeats. The other is to announce its protocol version, which every message's envelope carries. The
+// leader includes the group's random ID (Configuration.Life) in messages only once it knows that the follower supports
+// it.
 type Hello struct {
 	Mismatched bool
 	Recovery   raft.LogID

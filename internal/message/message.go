@@ -7,14 +7,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RequestVote asks for a vote (§5.2) or, with Pre, whether the receiver would vote for the
-// candidate (thesis §9.6). Transfer means that the leader has asked the candidate to replace it, so
-// a voter does not refuse because it still hears the leader (thesis §4.2.3).
+// RequestVote asks for a vote (§5.2), or for a pre-vote if Pre is set (thesis §9.6). Transfer is set in a leadership
+// transfer. It tells voters not to reject the request just because they still hear from the current leader (thesis
+// §4.2.3).
 type RequestVote struct {
 	Pre      bool
 	Transfer bool
-	// Released is set in a leadership transfer, in which the old leader gives up its lease. Voters may ignore the
-	// leases that they granted to that leader in heartbeat rounds up to this number.
+	// Released is set in a leadership transfer, and is the number of a heartbeat round. Voters normally refuse to vote
+	// while the old leader's lease lasts, but that leader has given up the leases from all rounds up to this one.
 	Released uint64
 	Last     raft.LogID // the candidate's last entry (§5.4.1)
 	Addr     string     // the candidate's address, which the voter may not know
@@ -53,15 +53,17 @@ type AppendEntries struct {
 	Probe uint32
 }
 
-// AppendEntriesReply answers [AppendEntries]. Without Reject, the follower's durable log agrees
-// with the leader's up to Match. With Reject, the follower does not have Prev, and none of its
-// entries after Hint can agree with the leader's log.
+// AppendEntriesReply answers [AppendEntries]. On success, the follower's durable log matches the leader's up to the
+// index Match. If Reject is set, the follower lacks the entry that precedes the new ones. Hint is then the last entry
+// at which the two logs may still match.
 type AppendEntriesReply struct {
 	Reject bool
 	Match  raft.Index
 	Prev   raft.Index // echoes the index of the request's Prev
 	Hint   raft.LogID
-	Probe  uint32 // echoes the request's Probe
+	// Probe echoes the sequence number in AppendEntries.Probe, so that the leader can ignore stale replies while it
+	// searches for the follower's match index.
+	Probe uint32
 
 	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
 	Incarnation uint64
@@ -73,24 +75,27 @@ type AppendEntriesReply struct {
 type Heartbeat struct {
 	Round  uint64
 	Commit raft.Index // the commit index, capped at the last entry sent to this follower
-	// Addr is the leader's address. It is set only if the follower has not replied for a while, because a joining
-	// member has no configuration in which to look it up.
+	// Addr is the leader's address. It is set only if the follower has not replied for a while. Such a follower may be
+	// a new member, which has no configuration yet and so doesn't know where to reply.
 	Addr string
 	// Origin identifies the leader's group by a checksum of its initial configuration. See [raft.Configuration].
 	Origin uint32
-	// Blocked means that the leader can't commit or apply anything. Followers may then elect another leader although
-	// they still receive heartbeats. They may also ignore the leases that they granted up to this heartbeat round.
+	// Blocked means that the leader can't commit or apply anything, and may be replaced. Followers may start an
+	// election although they still receive heartbeats. The leader also gives up the leases from this and all earlier
+	// heartbeats.
 	Blocked bool
 	// Lease, if not 0, asks the follower to promise that it will vote for nobody else for this long.
 	Lease time.Duration
 	// Pace announces when to expect the next heartbeat. It is zero if the leader makes no announcement.
 	Pace Pace
-	// Fresh lets the follower serve reads with bounded staleness. It echoes the timestamp of an earlier
-	// [HeartbeatReply], with a log index that covers all writes acknowledged before that time.
+	// Fresh tells the follower which log index it must apply to be up to date as of a recent time. The follower uses it
+	// to serve reads with bounded staleness.
 	Fresh Freshness
-	// Acked is the last entry that the follower has acknowledged to this leader, so that the follower can detect data
-	// loss. Renew means that the follower has lost that entry, and must choose a new ID for its data directory (see
-	// [raft.Incarnation]).
+	// Acked is the last entry that the follower has acknowledged to this leader. If the entry is missing from the
+	// follower's log, the follower has lost data.
+	//
+	// The leader sets the Renew field after such a loss. The follower must then choose a new data directory ID
+	// ([raft.Incarnation]), so that its votes don't count until it has caught up.
 	Acked   Acked
 	Renew   bool
 	Support Support
@@ -117,8 +122,9 @@ type Acked struct {
 	Last raft.LogID
 }
 
-// Freshness tells a follower that the log up to Index contains all writes that were acknowledged before the time Clock.
-// Clock echoes a timestamp that the follower has sent in a [HeartbeatReply], or is 0 if there is none.
+// Freshness lets a follower bound the staleness of its reads: every write that was acknowledged before the timestamp
+// Clock is in the log at or before Index. The timestamp is from the follower's own clock, echoed from an earlier
+// [HeartbeatReply]. It is 0 if there is none to echo.
 type Freshness struct {
 	Clock uint64
 	Index raft.Index
@@ -126,19 +132,20 @@ type Freshness struct {
 
 // HeartbeatReply answers [Heartbeat].
 //
-// Received is the index up to which the follower's log matches the leader's, including entries that are not synced yet.
-// It lets the leader tell a lost append from a slow disk. Match covers only synced entries, and makes up for a lost
-// [AppendEntriesReply].
+// Match is the follower's durable match index, repeated here in case an [AppendEntriesReply] was lost. The Received
+// field is like Match, but includes entries that are not synced yet. It lets the leader distinguish a lost
+// AppendEntries from a slow disk.
 //
-// DiskFull means that the follower's disk is nearly full. NoRoom means that the follower has already rejected commands,
-// and accepts only other kinds of entries until there is space.
+// DiskFull warns that the follower's disk is nearly full. NoRoom means that the follower is already rejecting command
+// entries for lack of space. It still accepts other kinds of entries.
 type HeartbeatReply struct {
 	Round    uint64
 	Received raft.Index
 	Match    raft.Index
 	DiskFull bool
 	NoRoom   bool
-	// Leased means that the follower has made the lease promise that the heartbeat asked for.
+	// Leased means that the follower grants the leader's lease: it will vote for nobody else for the duration in
+	// Heartbeat.Lease.
 	Leased bool
 	// Lacks means that the follower has lost data: its log no longer has the entry that it acknowledged earlier,
 	// according to Heartbeat.Acked.
@@ -146,8 +153,8 @@ type HeartbeatReply struct {
 	// Clock is the follower's timestamp for this reply. It is opaque to the leader, which echoes it in [Freshness] so
 	// that the follower can bound the staleness of its reads.
 	Clock uint64
-	// Applied is the last index that the follower has applied, or 0 if not reported. A follower that has applied
-	// nothing reports 1, which is never the index of a command.
+	// Applied is the follower's applied index. The value 0 is reserved for "not reported", so a follower that has
+	// applied nothing sends 1. That is harmless, because entry 1 is never a command.
 	Applied raft.Index
 	// Replaying means that the follower's state machine is far behind its log, so it should not lead yet.
 	Replaying bool
@@ -183,14 +190,15 @@ type ReadIndex struct {
 	// Lease allows a leader with a valid lease to answer without confirming its leadership with a quorum.
 	Lease bool
 
-	// Incarnation and Received are the same as in [HeartbeatReply]. With them, the leader can count the requesting
-	// follower toward the read's quorum without sending it a heartbeat. Releases before protocol revision 3 send 0.
+	// Incarnation is the ID of the follower's data directory, and Received is the index up to which its log matches the
+	// leader's. They let the leader count this request like a [HeartbeatReply] towards the read's quorum. Releases
+	// before protocol revision 3 send 0.
 	Incarnation uint64
 	Received    raft.Index
 }
 
-// ReadIndexReply answers [ReadIndex]. Refused means that the receiver can't serve it now: retry, or
-// ask another member.
+// ReadIndexReply answers [ReadIndex]. If Refused is set, the replying member can't provide a read index now, and the
+// follower should retry or ask another member.
 type ReadIndexReply struct {
 	ID      uint64
 	Index   raft.Index
@@ -206,12 +214,12 @@ type Propose struct {
 	Sender   uint64
 	Seq      uint64
 	Commands []Command
-	// Unanswered is the number of earlier batches of commands for which the sender still awaits a reply. The leader
-	// must append those batches before this one. Old releases (protocol revision 0) always send 0.
+	// Unanswered is the number of earlier Propose messages for which the follower still awaits a reply. To keep
+	// commands in order, the leader must append those first. Old releases (protocol revision 0) always send 0.
 	Unanswered uint32
 }
 
-// Oldest returns the Seq of the oldest batch that the sender still waits for.
+// Oldest returns the sequence number of the follower's oldest Propose message that has no reply yet.
 func (p *Propose) Oldest() uint64 { return p.Seq - uint64(p.Unanswered) }
 
 // Command is one forwarded command.
@@ -246,8 +254,8 @@ const (
 	// RefusedSender means that the forwarding member is not allowed to propose the command.
 	RefusedSender   Refusal = 6
 	RefusedDiskFull Refusal = 7
-	// RefusedSchema means that some member's program could not apply the command. Earlier releases don't know this
-	// value, and treat it as RefusedTerm.
+	// RefusedSchema means that some member runs a version of the application that can't apply the command. Older
+	// releases of this library don't know this code, and report it as a change of term.
 	RefusedSchema Refusal = 8
 
 	refusalsEnd = 9
@@ -276,7 +284,8 @@ func (r Refusal) Err() error {
 	return raft.ErrTermChanged
 }
 
-// RefusalOf is the inverse of [Refusal.Err]. It returns [RefusedBusy] for any other error.
+// RefusalOf converts the error that rejected a forwarded command to its wire code. Errors without a code of their own
+// become [RefusedBusy]. [Refusal.Err] converts back.
 func RefusalOf(err error) Refusal {
 	for r := RefusedNot; r < refusalsEnd; r++ {
 		if errors.Is(err, r.Err()) {
@@ -311,9 +320,9 @@ type InstallSnapshotReply struct {
 	Incarnation uint64
 }
 
-// TimeoutNow transfers leadership to a follower that has the whole log, by making it start an election immediately
-// (thesis §3.10). The leader gives up its lease: voters may ignore the leases that they granted in heartbeat rounds up
-// to Round.
+// TimeoutNow transfers leadership to an up-to-date follower, by making it start an election immediately (thesis §3.10).
+// The leader gives up the leases from all heartbeat rounds up to Round, so that voters need not wait for them to
+// expire.
 type TimeoutNow struct{ Round uint64 }
 
 // AskMembers asks a voter for its newest configuration. A member sends it when a peer that it does not know as a voter
@@ -328,8 +337,8 @@ type AskMembers struct {
 type Members struct {
 	Configuration raft.Configuration
 	Last          raft.LogID // the sender's last entry; older releases send zero
-	// Led means that the sender sees a working leader: the sender is the leader or has recently heard from it, and the
-	// sender's log has an entry of the current term.
+	// Led means that, as far as the sender knows, the group has a working leader. Two conditions must hold: the sender
+	// is the leader or has recently heard from it, and the sender's log has an entry of the current term.
 	Led bool
 }
 

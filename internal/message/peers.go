@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SplitPeers parses the values of a repeated parameter, each a list of one or more id=address. Unlike [raft.ParsePeers]
-// it does not validate the addresses, because [CheckNewPeers] does that with more context.
+// SplitPeers parses strings that each list one or more peers as id=address, such as the values of a repeated flag.
+// Unlike [raft.ParsePeers], it does not validate the addresses; use [CheckNewPeers] for that.
 func SplitPeers(lists []string) (all []raft.Peer, err error) {
 	for _, list := range lists {
 		items, err := address.Split(list)
@@ -28,8 +28,8 @@ func SplitPeers(lists []string) (all []raft.Peer, err error) {
 }
 
 // CheckNewPeers validates peers before they are written to a configuration. It fails if two peers share an address, or
-// if the function check rejects a new address. Unchanged addresses are not checked, so that a bad address in the stored
-// configuration can't block a repair. The error wraps [raft.ErrBadConfiguration].
+// if the callback rejects an address. Only new or changed addresses go to the callback, so that a bad address that is
+// already stored can't block a repair. The error wraps [raft.ErrBadConfiguration].
 func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(string) error) error {
 	errs := []error{checkAddrs(&raft.Configuration{Voters: peers})}
 	for _, p := range peers {

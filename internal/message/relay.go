@@ -21,7 +21,8 @@ type RelayReply struct {
 	Incarnation uint64
 }
 
-// Bulk implements [raft.Body]. A Relay without entries must not overtake the entries that it asks about.
+// Bulk implements [raft.Body]. Even an empty Relay, which asks for the voter's progress, uses the bulk stream, so that
+// it can't overtake entries that were sent before it.
 func (*Relay) Bulk() bool { return true }
 
 // Bulk implements [raft.Body].

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Report carries a follower's metadata to the leader. It is sent along with a heartbeat reply, but only while the
-// leader needs some of its content.
+// Report carries a follower's metadata, such as its application version, labels and state hash, to the leader. It
+// accompanies a heartbeat reply, but only when the leader needs an update.
 type Report struct {
 	// Round is the number of the heartbeat that this report answers. The leader uses it to order reports and to tell
 	// their age. An unsolicited report has Round 0, and carries only Schema.
@@ -27,13 +27,14 @@ type Report struct {
 	Schema string
 }
 
-// Allows returns the highest application version to which the report's sender lets the leader upgrade the group.
+// Allows returns the highest application version that the reporting follower accepts. The leader must not upgrade the
+// group beyond it.
 func (r *Report) Allows() uint32 { return r.Version - min(r.Withheld, r.Version) }
 
 // Bulk implements [raft.Body].
 func (*Report) Bulk() bool { return false }
 
-// Digest is the hash of a member's state after an entry.
+// Digest is a hash of a member's state machine at a given log index. Members compare digests to detect divergence.
 type Digest struct {
 	Index raft.Index
 	Sum   Sum // zero if the member can't compute the digest

@@ -15,9 +15,11 @@ type RestoreChunk struct {
 	ID uint64 // identifies the restore; chosen at random
 	// Number is the chunk's position in the backup, starting at 0.
 	Number uint32
-	// Last marks the final chunk of a backup. Bytes and Sum are then the size and the checksum of the whole backup.
+	// Last marks the final chunk of a backup. In that chunk, the fields Bytes and Sum hold the size and the checksum of
+	// the whole backup.
 	//
-	// Chunk 0 is never the final chunk. Otherwise a duplicate of that one chunk would restore the backup a second time.
+	// A backup always has at least two chunks. If a single chunk could both begin and finish a restore, a duplicate of
+	// it would restore the backup a second time.
 	Last  bool
 	Bytes uint64
 	Sum   uint32
@@ -26,17 +28,17 @@ type RestoreChunk struct {
 	Data    []byte
 }
 
-// RestorePadding is the Number of a chunk that only occupies a log index. No restore has that many chunks, so every
-// release ignores it.
+// RestorePadding is a special chunk number that turns a [RestoreChunk] into a no-op entry, used to advance the log
+// index. No real backup has this many chunks, so even old releases ignore the entry as out of sequence.
 const RestorePadding = math.MaxUint32
 
-// The data of an [raft.EntryRestore]. Little endian:
+// A [RestoreChunk] is encoded as follows. The first column is the byte offset, and integers are little endian.
 //
 //	0   id      uint64
 //	8   number  uint32
-//	12  flags   uint8   1 last, 2 abandon
-//	13  bytes   uint64  with last, else 0
-//	21  sum     uint32  with last, else 0
+//	12  flags   uint8   1 = Last, 2 = Abandon
+//	13  bytes   uint64  0 except in the last chunk
+//	21  sum     uint32  0 except in the last chunk
 //	25  data
 const (
 	// RestoreHead is the size of an encoded chunk without its data.

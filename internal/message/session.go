@@ -17,7 +17,8 @@ type Session struct {
 	// Number is the command's sequence number. A session numbers its commands 1, 2, 3 and so on, and retries a command
 	// under the same number.
 	Number uint64
-	// Answered is lower than Number. No command up to Answered will be retried, so the group can forget their results.
+	// Answered is the sequence number up to which the client will retry no command, so the group can forget those
+	// results. It is lower than this command's own sequence number.
 	Answered uint64
 	Command  []byte
 }
@@ -32,15 +33,15 @@ const (
 	SessionCommand SessionOp = 3
 )
 
-// The data of an [raft.EntrySession]. Little endian:
+// A [Session] entry is encoded as follows. The first column is the byte offset, and integers are little endian.
 //
 //	0   op        uint8
 //	1   id        16 characters
-//	17  number    uint64  of a command, else 0
-//	25  answered  uint64  of a command, else 0
+//	17  number    uint64  0 unless op is SessionCommand
+//	25  answered  uint64  0 unless op is SessionCommand
 //	33  command
 const (
-	// SessionHead is the size of an encoded session command without the command.
+	// SessionHead is the size of the header that precedes the command in a client session entry.
 	SessionHead = 33
 	// SessionIDBytes is the length of every session id.
 	SessionIDBytes = 16
