@@ -23,10 +23,11 @@ type Tree struct {
 	// snapshot or an iteration, and are copied first.
 	generation uint64
 
-	// frozen is true if Freeze was called since t.generation last changed, so a snapshot shares the current nodes.
+	// frozen is true if a snapshot (see Freeze) shares the tree's current nodes, so the next write must copy nodes
+	// before modifying them.
 	frozen atomic.Bool
-	// ranged is true if Range was called since t.generation last changed, so an iteration may be reading the current
-	// nodes.
+	// ranged is true if a call of Range has started on the tree's current nodes. If that call is still running, the
+	// next write must copy nodes before modifying them.
 	ranged atomic.Bool
 	ranges atomic.Int64 // number of Range calls in progress
 
@@ -34,7 +35,7 @@ type Tree struct {
 	journal *Journal
 }
 
-// Snapshot is the content of a [Tree].
+// Snapshot is a read-only view of the entries of a [Tree]. [Tree.Freeze] returns one that later writes don't affect.
 type Snapshot struct {
 	root *node // nil until the first Set
 	len  int
@@ -42,7 +43,8 @@ type Snapshot struct {
 
 type node struct {
 	generation uint64
-	items      []item // sorted
+	// items is sorted by key.
+	items []item
 }
 
 // item is an element of a node. In a leaf it is a key and its value. In an inner node it is a child and a lower bound
@@ -154,8 +156,8 @@ func (t *Tree) Range(key string, descending bool, yield func(key string, value [
 	}
 }
 
-// beginChange makes the root safe to modify. It starts a new generation if a snapshot or a running Range shares the
-// current nodes.
+// beginChange prepares the tree for a write, and makes the root safe to modify. If a snapshot or a running Range shares
+// the nodes, it increments t.generation, which marks all existing nodes as copy-on-write.
 func (t *Tree) beginChange() {
 	if t.frozen.Load() || t.ranges.Load() > 0 && t.ranged.Load() {
 		t.generation++
@@ -170,7 +172,8 @@ func (t *Tree) beginChange() {
 
 func (t *Tree) newNode(items []item) *node { return &node{t.generation, slices.Clone(items)} }
 
-// own makes *n safe to modify, by replacing it with a copy if it belongs to an earlier generation.
+// own makes the node *n safe to modify. If the node may be shared with a snapshot or an iteration, it is replaced with
+// a copy.
 func (t *Tree) own(n **node) *node {
 	if (*n).generation != t.generation {
 		*n = t.newNode((*n).items)

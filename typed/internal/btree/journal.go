@@ -15,7 +15,7 @@ type change struct {
 	existed bool
 }
 
-// keptChanges is the largest capacity that a journal keeps for its next use.
+// keptChanges is the largest undo buffer, in records, that a [Journal] keeps for reuse. Larger buffers are freed.
 const keptChanges = 64
 
 // Track records the changes of a tree until the next call of Keep or Undo.

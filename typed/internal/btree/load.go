@@ -2,14 +2,16 @@ package btree
 
 import "container/heap"
 
-// loadedItems is how many items a loaded node gets at most. That leaves room for changes.
+// loadedItems is the maximum number of items that a [Loader] puts into one node. It is below maxItems, so that the
+// first inserts don't split the node.
 const loadedItems = 48
 
 // Loader builds a tree from many entries, which may be added in any order. If they form a few ascending runs, as in a
 // snapshot, building takes linear time. Each node is allocated once.
 type Loader struct {
 	items []item
-	// runs holds the index in items at which each ascending run after the first begins.
+	// runs divides l.items into sorted sequences. It holds each position at which a key is not greater than the
+	// previous key.
 	runs []int
 }
 
@@ -55,7 +57,8 @@ func (l *Loader) Tree() *Tree {
 	return t
 }
 
-// nodesOf divides n items evenly among nodes, and returns the items of the level above them.
+// nodesOf builds one level of the tree. It spreads n items evenly over new nodes, and calls fill to populate each node.
+// It returns one parent item for each new node.
 func nodesOf(n int, fill func([]item)) []item {
 	level := make([]item, (n+loadedItems-1)/loadedItems)
 	for i := range level {
@@ -69,7 +72,7 @@ func nodesOf(n int, fill func([]item)) []item {
 // runs is a heap of non-empty ascending runs, ordered by their first keys.
 type runs [][]item
 
-// take removes the item with the least key.
+// take removes and returns the item with the smallest key among all the sorted sequences in r.
 func (r *runs) take() item {
 	first := &(*r)[0]
 	least := (*first)[0]

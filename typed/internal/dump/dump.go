@@ -1,8 +1,8 @@
-// Package dump writes any Go value as JSON for an operator, piece by piece.
+// Package dump streams any Go value as JSON, so that an operator can see all the data that is stored.
 //
-// Ordinary values look as package encoding/json writes them, so they match what a service's routes return. But that
-// package holds a whole value in memory, hides fields, changes invalid text, and fails on NaN and on keys that are not
-// strings. An operator must see all that is stored. docs/OPERATIONS.md lists the differences.
+// Ordinary values look the same as with encoding/json, and so match the responses of a typical HTTP API. That package
+// is unsuitable here, because it buffers the whole output, hides fields, alters invalid UTF-8, and fails on NaN and on
+// some map keys. docs/OPERATIONS.md lists the differences.
 package dump
 
 import (
@@ -27,7 +27,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Options adapt [Write].
+// Options configure the output of [Write].
 type Options struct {
 	// Lines adds line breaks to the output: before each entry of a typed.Map, and before each element in the two
 	// outermost levels of nesting.
@@ -46,7 +46,7 @@ const (
 	// lineDepth is the deepest nesting level at which each element starts a new line. Level 1 has the state's fields,
 	// and level 2 the elements of those fields.
 	lineDepth = 2
-	// shownAbove stands for a value that is reached for the second time.
+	// shownAbove is printed in place of a pointer, map or slice that was already visited, as in a cycle.
 	shownAbove = `"(shown above)"`
 )
 
@@ -65,7 +65,7 @@ func Write(w io.Writer, pointer any, o Options) (err error) {
 	return cmp.Or(p.err, p.out.Flush())
 }
 
-// printer writes values, all of which are addressable.
+// printer writes Go values as JSON. Every reflect.Value that is passed to its methods must be addressable.
 type printer struct {
 	Options
 	out    *bufio.Writer
@@ -75,9 +75,9 @@ type printer struct {
 
 	// seen holds the references on the path to the current value, to detect cycles.
 	seen map[reference]bool
-	// private is true while the printer is inside an unexported field. There, each pointer, map or slice is printed
-	// only the first time that it is reached. Such fields often hold indexes with many paths to the same node, which
-	// could make the output grow exponentially.
+	// private is true while the printer is inside an unexported field. In that mode it prints each pointer, map or
+	// slice only once. Such fields often hold lookup structures with many paths to the same object, and following every
+	// path could make the output grow exponentially.
 	private bool
 }
 
@@ -137,7 +137,8 @@ func addressable(v reflect.Value) reflect.Value {
 func (p *printer) special(v reflect.Value) bool {
 	t := v.Type()
 	if t.PkgPath() == "" && t.Kind() != reflect.Struct {
-		// A predeclared or unnamed type has no marshaling methods of its own, unless it is a struct that inherits them.
+		// Types such as int or []string have no marshaling methods, so they need no special treatment. Unnamed structs
+		// are excluded, because they can inherit methods from embedded fields.
 		return false
 	}
 	if t.Kind() == reflect.Struct && p.Replace != nil {
@@ -171,9 +172,9 @@ func (p *printer) special(v reflect.Value) bool {
 
 var timeType = reflect.TypeFor[time.Time]()
 
-// marshals reports whether to print values of t with their MarshalJSON or MarshalText method. It ignores these methods
-// on a struct that snapshots store field by field. They might hide stored fields, or build the JSON of a huge typed.Map
-// in memory.
+// marshals reports whether to print values of t with their MarshalJSON or MarshalText method. It returns false for a
+// struct that snapshots store field by field, because the method might omit stored fields, or build the JSON of a huge
+// typed.Map in memory.
 func marshals(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	if !pointer.Implements(reflect.TypeFor[json.Marshaler]()) &&
@@ -254,8 +255,8 @@ func (p *printer) follow(v reflect.Value) {
 	}
 }
 
-// detached writes a temporary value that was decoded only for printing, and keeps no reference to that value. It
-// returns false once the printer has failed.
+// detached prints a temporary value, such as a decoded entry of a typed.Map. It uses a separate set of visited
+// pointers, so that the value can be garbage collected afterwards. It returns false once the printer has failed.
 func (p *printer) detached(v reflect.Value) bool {
 	seen, lines := p.seen, p.Lines
 	p.seen, p.Lines = nil, false
@@ -264,7 +265,8 @@ func (p *printer) detached(v reflect.Value) bool {
 	return p.err == nil
 }
 
-// nest writes an array or an object. The function elements calls next before each element.
+// nest writes a JSON array or object between the given brackets. The callback writes the content, and must call next()
+// before each element to get the separators.
 func (p *printer) nest(open, end string, isLarge bool, elements func(next func())) {
 	if p.depth++; p.depth > maxDepth {
 		p.err = cmp.Or(p.err, errDepth)
@@ -339,7 +341,6 @@ func (p *printer) key(v reflect.Value) string {
 	return Quote(text)
 }
 
-// text returns the JSON of a small value.
 func (p *printer) text(v reflect.Value) string {
 	var b strings.Builder
 	inner := *p

@@ -31,7 +31,8 @@ func isSkipped(f reflect.StructField) bool {
 	return f.Name == "_" || f.Tag.Get("codec") == "-" || isOpaque(f.Type)
 }
 
-// appendFields appends the fields of t, which is reached through the fields in outer.
+// appendFields appends the printable fields of the struct type t, and flattens embedded structs. If t is itself
+// embedded, the last argument is its field index path.
 func appendFields(all []field, t reflect.Type, outer []int) []field {
 	for f := range t.Fields() {
 		if isSkipped(f) {
@@ -40,7 +41,8 @@ func appendFields(all []field, t reflect.Type, outer []int) []field {
 		options := strings.Split(f.Tag.Get("json"), ",")
 		name, index := options[0], append(slices.Clone(outer), f.Index...)
 		if options = options[1:]; f.Tag.Get("json") == "-" {
-			// Print a field with the tag `json:"-"` unless it is zero, because it is still part of the stored state.
+			// The tag `json:"-"` does not keep a field out of the stored state, so print the field anyway. Omit it only
+			// if it is zero.
 			name, options = f.Name, []string{"omitzero"}
 		}
 		if f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !pack.IsTable(f.Type) && !marshals(f.Type) {

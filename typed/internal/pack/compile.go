@@ -22,11 +22,12 @@ type Type struct {
 	// lost is set for a struct that inherits its marshaling methods from an embedded field. It lists the other fields,
 	// which those methods don't save.
 	lost []field
-	// inert is true if values contain nothing that [Type.Inspect] checks, so that it can skip them.
+	// inert is true if values of this type can't lose anything in encoding, such as aliasing or a time zone.
+	// [Type.Inspect] skips them.
 	inert bool
 	// flat is true if values refer to no mutable memory, so that a shallow copy is a full copy.
 	flat bool
-	// goMap is, for a table, the Go map type that has the same encoding.
+	// goMap is set only for a typed.Map[K, V]. It is the type map[K]V, which has the same encoding.
 	goMap reflect.Type
 
 	// The remaining fields are set only on the root Type, which Compile returns.
@@ -40,12 +41,13 @@ type Type struct {
 	// wrapsTimes is true if the type contains a wrapper around time.Time. See SetLocalTimes.
 	wrapsTimes bool
 
-	// copy encodes from and decodes the result into to, with the codec that was passed to SetCodec.
+	// copy makes a round trip through the user's custom codec: it encodes its second argument, and decodes the bytes
+	// into its first. [Type.SetCodec] sets it.
 	copy func(to, from any) error
 }
 
-// ReadsBack reports whether every encoding that [Type.Append] writes is certain to decode. It is not if a part of the
-// type marshals itself.
+// ReadsBack reports whether the output of [Type.Append] is guaranteed to be decodable. It returns false if decoding
+// calls a user's UnmarshalBinary method, which may fail.
 func (t *Type) ReadsBack() bool { return !t.callsUserCode }
 
 // form says how the values of a type are written.
@@ -73,17 +75,20 @@ type field struct {
 	// index is the path for reflect.Value.FieldByIndex, which may lead through embedded structs.
 	index []int
 	typ   *Type
-	// unshared is true if the field, or an embedded struct that contains it, is tagged "unshared".
+	// unshared is true if the field, or an embedded struct that contains it, has the tag `codec:",unshared"`. The tag
+	// turns off the checks for pointer aliasing.
 	unshared bool
 }
 
 // Rules are the options of [Compile]. They decide which types it accepts.
 type Rules struct {
-	// Lasting is set for long-lived values, such as a state machine's state. They are modified between encodings, so it
-	// matters whether their parts share memory.
+	// Lasting is set for long-lived values, such as a state machine's state. It enables the check for aliased pointers.
+	// Decoding turns two pointers to one object into two objects, so later updates would behave differently after a
+	// restart.
 	Lasting bool
-	// Foreign is set if another codec encodes the values. That codec is trusted to handle its own struct tags and the
-	// types that have marshaling methods. The resulting Type can't encode or decode.
+	// Foreign is set if the user's custom codec encodes the values, instead of this package. The compiled Type is then
+	// used only for checks, and can't encode or decode. The checks assume that the codec handles its own struct tags
+	// and all types with marshaling methods.
 	Foreign bool
 	// Tables allows the compiled type to be a typed.Map, or to have typed.Map fields, also in nested structs.
 	Tables bool
@@ -109,33 +114,37 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 
 type compiler struct {
 	Rules
-	// types caches compiled types, so that compiling a recursive type terminates. Structs stay in the cache. Other
-	// named types are removed once they are compiled.
+	// types caches compiled types, so that compiling a recursive type terminates. Types other than structs are cached
+	// only while they are being compiled; compileComposite explains why.
 	types map[reflect.Type]*Type
 	uses  []use
 	// callsUserCode is set once a type that marshals itself has been found.
 	callsUserCode bool
-	// shallow makes the compiler accept types with marshaling methods, and the value types of typed.Maps, without
-	// looking inside them.
+	// shallow limits the depth of the type analysis. Types with marshaling methods, and the V of a typed.Map[K, V], are
+	// then accepted without being examined.
 	shallow bool
 
-	// wrapsTimes is set once a wrapper around time.Time has been found.
+	// wrapsTimes is set once the analysis has found a type that only wraps a time.Time, such as struct{ time.Time }.
 	wrapsTimes bool
 }
 
 func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[reflect.Type]*Type{}} }
 
-// place is a position within the root type. Errors name it by its path, such as "State.Users[]".
+// place identifies a field or element within the type being compiled, by a path such as "State.Users[]". Error messages
+// include the path.
 type place struct {
-	path     string
-	pointer  bool // the value is reached through a pointer
-	unshared bool // the enclosing field is tagged "unshared"
+	path string
+	// pointer is true if this field or element is a pointer to the type being examined, and so may alias another value.
+	pointer bool
+	// unshared is true inside a field with the tag `codec:",unshared"`, which turns off the checks for pointer
+	// aliasing.
+	unshared bool
 }
 
 func placeOf(t reflect.Type) place { return place{path: cmp.Or(t.Name(), t.String())} }
 
-// use records one occurrence of a struct type within the type being compiled. checkSharing compares the occurrences to
-// find pointers that may alias.
+// use records one field or element in which a struct type occurs. If the same type occurs twice, and at least once
+// behind a pointer, the two values may be aliases. See checkSharing.
 type use struct {
 	place
 	typ reflect.Type
@@ -195,8 +204,9 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		c.types[t] = p
 	} else if t.Name() != "" {
 		c.types[t] = p
-		// Cache t only while it is being compiled, to stop recursion. Later occurrences of t must be compiled again,
-		// because checkSharing needs to see every occurrence of the structs inside t.
+		// Cache t only while it is being compiled, to stop infinite recursion. If t occurs again later, it must be
+		// compiled again, because the check for aliased pointers (checkSharing) needs to see each place where a struct
+		// type is used.
 		defer delete(c.types, t)
 	}
 	switch t.Kind() {
@@ -233,16 +243,17 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 	return p, err
 }
 
-// Tag is the tag "codec" of a field.
+// Tag is the parsed form of a field's `codec:"..."` struct tag.
 type Tag struct {
 	// Name is the name under which the field is stored. It is empty if that is the field's own name.
 	Name string
-	// Unshared declares that the field shares no memory that a command modifies.
+	// Unshared is set by the tag `codec:",unshared"`, which turns off the checks for pointer aliasing. With it, the
+	// user promises that commands never modify memory that this field shares with another.
 	Unshared bool
-	// Small is true if the tag has the option "small". That option lets typed.Atomic deep-copy the field before each
-	// command, for rollback.
+	// Small is set by the tag `codec:",small"`. With it, the user declares that the field is cheap to copy, so
+	// typed.Atomic may deep-copy it before each command in order to roll back a failed command.
 	Small bool
-	// Unknown is the first option other than "unshared" and "small", if the tag has any.
+	// Unknown is the first unrecognized option in the struct tag, or empty if there is none.
 	Unknown string
 }
 
@@ -263,8 +274,8 @@ func TagOf(f reflect.StructField) Tag {
 	return tag
 }
 
-// addFields compiles the fields of the struct type t, and adds them to p. If t is embedded in the struct that p
-// describes, outer is the index path to t. Otherwise outer is empty.
+// addFields compiles the fields of the struct type t, and appends them to p.fields. It calls itself to flatten embedded
+// structs, with outer set to the embedded struct's field index path.
 func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) error {
 	for f := range t.Fields() {
 		if c.skips(f) {
@@ -310,13 +321,14 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 	return nil
 }
 
-// skips reports whether a field is meant not to be stored.
+// skips reports whether a field is excluded from the encoding, because it is named _ or tagged "-".
 func (c *compiler) skips(f reflect.StructField) bool {
 	return f.Name == "_" || f.Tag.Get("codec") == "-" ||
 		c.Foreign && strings.Contains(string(f.Tag), `:"-"`)
 }
 
-// unstableKey returns a part of the map key type t that may compare unequal after a round trip, or nil if none can.
+// unstableKey checks that a map key of type t still equals the original after encoding and decoding. It returns the
+// component type that may break equality, such as a pointer, float or time.Time, or nil if the key type is safe.
 func (c *compiler) unstableKey(t reflect.Type) reflect.Type {
 	switch k := t.Kind(); {
 	case t == timeType, k == reflect.Pointer, k == reflect.Float32, k == reflect.Float64:
@@ -337,8 +349,8 @@ func (c *compiler) unstableKey(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// checkSharing rejects a pointer to a struct type that also occurs elsewhere, as in a list with an index. Both places
-// may refer to the same struct, and decoding would turn it into two.
+// checkSharing rejects a type that may contain aliased pointers, such as a struct with both a []*User and a
+// map[string]*User. Both fields may refer to the same User, which decoding would turn into two separate copies.
 func (c *compiler) checkSharing() error {
 	for i, a := range c.uses {
 		for j, b := range c.uses {

@@ -13,13 +13,14 @@ import (
 )
 
 // Draft is a partly encoded copy of a value. It splits encoding into two phases, so that a snapshot blocks commands
-// only briefly. Creating the Draft is quick, and the original may change afterwards. The Draft's methods, which must
-// not be called concurrently, do the slow work:
+// only briefly.
 //
-//   - Encoding a typed.Map ([Table]) or a large typed.Log ([Pinner]) from its copy-on-write snapshot.
-//   - Sorting a large map.
-//   - Encoding the keys and elements of a large map or slice, if a shallow copy captures them. Other elements are
-//     encoded at once, which is the fastest way to copy everything that they refer to.
+// The first phase, [Type.Draft], captures the value quickly, after which the original may change. It takes
+// copy-on-write snapshots of each typed.Map ([Table]) and large typed.Log ([Pinner]), and shallow copies of large maps
+// and slices. Elements that would need a deep copy are encoded immediately, because that is faster.
+//
+// The second phase sorts and encodes the captured data. It runs in the Draft's methods, which must not be called
+// concurrently.
 type Draft struct {
 	piece
 	typ   *Type
@@ -29,10 +30,12 @@ type Draft struct {
 	copies map[collection]reflect.Value
 }
 
-// piece is a partial encoding. Its holes mark where deferred parts will be inserted.
+// piece is an incomplete encoding: the bytes written so far, and placeholders for the parts that will be inserted
+// later.
 type piece struct {
-	b     []byte
-	holes []hole // sorted by offset
+	b []byte
+	// holes lists the offsets in b at which bytes must still be inserted, in ascending order.
+	holes []hole
 }
 
 // hole is a placeholder in an encoding: an offset, and a function that later writes the bytes to insert there.
@@ -41,7 +44,7 @@ type hole struct {
 	fill func(*writer)
 }
 
-// collection identifies a map or slice.
+// collection identifies a map or slice by its type, address and length, for use as a map key.
 type collection struct {
 	typ     *Type
 	address uintptr
@@ -60,7 +63,8 @@ const (
 	chunkBytes = 64 << 10
 )
 
-// Draft starts encoding the value that v points to. The finished bytes equal those of [Type.AppendWith].
+// Draft quickly captures *v, and defers the slow parts of encoding it. [Draft.Save] later writes the same bytes that
+// [Type.AppendWith] would write now.
 func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 	d, w := &Draft{typ: t, zeros: z, copies: map[collection]reflect.Value{}}, t.newWriter(z)
 	w.draft = d
@@ -69,11 +73,12 @@ func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 	return d, w.err
 }
 
-// Finished wraps bytes that are already completely encoded in a Draft.
+// Finished returns a [Draft] for a value that is already fully encoded as b, so that no work is deferred.
 func Finished(b []byte) *Draft { return &Draft{piece: piece{b: b}, typ: &Type{}} }
 
-// Inspect searches all of *v for data that encoding would lose; see [Type.Inspect]. *v must be the value from which d
-// was made, and must not have changed since. Collections that d has copied are searched later, by [Inspection.Losses].
+// Inspect searches *v for data that encoding would lose, like [Type.Inspect] without a size limit. Call it after
+// creating d from *v, and before *v changes. To return quickly, it skips the large maps and slices of which d has
+// copies. [Inspection.Losses] searches those copies later.
 func (d *Draft) Inspect(v any) *Inspection { return d.typ.inspect(v, math.MaxInt, d.copies) }
 
 // Save writes the encoding, in chunks.
@@ -107,7 +112,8 @@ func (d *Draft) Check(ctx context.Context, v any) error {
 	return d.read(ctx, true, func(r reader) error { return d.typ.decode(r, v) })
 }
 
-// CheckDraft returns an error if the value encoded in d could not be decoded into the named type; see [Outline.Check].
+// CheckDraft is like [Outline.Check], but takes a partly encoded value instead of bytes. It returns an error if the
+// program that o describes could not decode the value as the type with the given name.
 func (o *Outline) CheckDraft(ctx context.Context, name []byte, d *Draft) error {
 	return d.read(ctx, false, func(r reader) error { return o.checkNamed(name, r) })
 }
@@ -135,7 +141,7 @@ func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error)
 type chunks struct {
 	next func() ([]byte, bool)
 	rest []byte
-	err  error // the error that ended the encoding, if any
+	err  error
 }
 
 func (c *chunks) Read(p []byte) (int, error) {
@@ -151,11 +157,12 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// later postpones a part of the encoding. It records the current offset, and fill writes the bytes that belong there
-// when the [Draft] is finished.
+// later leaves a placeholder at the current position of the output. When the encoding is completed, for example by
+// [Draft.Save], the callback writes the bytes that belong there.
 func (w *writer) later(fill func(*writer)) { w.holes = append(w.holes, hole{len(w.b), fill}) }
 
-// flush passes the buffer to w.out if it holds at least least bytes. It returns false once the writer has failed.
+// flush passes the buffered bytes to w.out, if the buffer has reached the given size. It returns false once the writer
+// has failed.
 func (w *writer) flush(least int) bool {
 	if w.out != nil && w.err == nil && len(w.b) >= least {
 		w.fail(w.out(w.b))
@@ -164,7 +171,8 @@ func (w *writer) flush(least int) bool {
 	return w.err == nil
 }
 
-// expand writes the partial encoding p.b[from:], and inserts each deferred part (hole) at its offset.
+// expand completes a partial encoding. It copies p.b[from:] to w, and at each placeholder in p.holes calls the function
+// that writes the missing bytes.
 func (w *writer) expand(p piece, from int) {
 	for _, h := range p.holes {
 		if w.b = append(w.b, p.b[from:h.at]...); w.err == nil {
@@ -175,11 +183,12 @@ func (w *writer) expand(p piece, from int) {
 	w.b = append(w.b, p.b[from:]...)
 }
 
-// between returns the holes with from < offset <= to. A hole is a place in an encoding where bytes will be inserted
-// later. from and to delimit one encoded element of a list or map.
+// between returns the holes (placeholders for bytes that are written later) inside one encoded element of a list or
+// map. The element occupies the bytes [from:to].
 //
-// A hole exactly at from belongs to the previous element, because every element writes at least a length or a type code
-// before its first hole. A [Table] does not, but is never an element.
+// A hole at the start offset is excluded, and a hole at the end offset is included. That is correct because an element
+// can end with a hole, but always begins with a length or a type code. Only a typed.Map begins with a hole, and it
+// can't be an element.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
@@ -187,16 +196,18 @@ func between(holes []hole, from, to int) []hole {
 	return holes[after(from):after(to)]
 }
 
-// column holds the keys or the elements of a large collection.
+// column is a copy of the keys or the elements of a large map or slice. It lets a [Draft] write them out later, even if
+// the original has changed.
 type column struct {
 	typ   *Type
 	depth int
-	// slots is a slice of the values' Go type. If the type refers to no mutable memory (typ.flat), slots holds a copy
-	// of every value, to be encoded later. Otherwise it has a single element, used as scratch space.
+	// slots is a []T, where T is the type of the captured keys or elements. If a shallow copy of a T is a full copy,
+	// slots holds all of them, to be encoded later. Otherwise they are encoded immediately, and slots has one element
+	// as scratch space.
 	slots reflect.Value
 
-	// These fields are used for values that refer to mutable memory, and so must be encoded at once. The encoded bytes
-	// are split into chunks, and ends[i] locates the end of value i.
+	// The remaining fields hold elements that were encoded immediately, because a shallow copy would not protect them
+	// from later changes. The bytes are split into chunks, and ends[i] is where element i ends.
 	w      writer // writes the last chunk
 	chunks []piece
 	ends   []columnEnd
@@ -213,8 +224,8 @@ func (w *writer) newColumn(t *Type, goType reflect.Type, n int) *column {
 	return c
 }
 
-// slot returns the variable into which the caller must copy the collection's i-th value, before passing it to
-// [column.add].
+// slot returns storage for the i-th key or element of the map that is being captured. The caller copies the key or
+// element into it, and then passes it to [column.add].
 func (c *column) slot(i int) reflect.Value {
 	if !c.typ.flat {
 		i = 0
@@ -235,8 +246,8 @@ func (c *column) add(v reflect.Value) {
 	c.ends = append(c.ends, columnEnd{len(c.chunks), len(c.w.b)})
 }
 
-// close finishes c after its last value was added. It moves c's write buffer into c.chunks, and passes any encoding
-// error on to w.
+// close must be called after the last element has been added to c. It stores the final chunk of encoded bytes, and
+// fails w if an element could not be encoded.
 func (w *writer) close(c *column) {
 	c.chunks = append(c.chunks, c.w.piece)
 	w.fail(c.w.err)
@@ -256,15 +267,16 @@ func (c *column) write(w *writer, i int) {
 	w.expand(piece{chunk.b[:end.at], between(chunk.holes, from, end.at)}, from)
 }
 
-// noteCopy saves elems, the copy of the elements of the map or slice v. [Draft.Inspect] can then examine the copy
-// later, while v is being modified.
+// noteCopy registers a copy of the elements of the map or slice v. The check for data that encoding would lose
+// ([Draft.Inspect]) can then run on the copy, while commands modify v.
 func (w *writer) noteCopy(t *Type, v reflect.Value, elems *column) {
 	if t.elem.flat && !t.elem.inert {
 		w.draft.copies[collectionOf(t, v)] = elems.slots
 	}
 }
 
-// draftList captures the elements of the large slice v, so that they can be written later even if v changes.
+// draftList copies the elements of the large slice v, and leaves a placeholder in the output. The copied elements are
+// written there later, so v may change in the meantime.
 func (w *writer) draftList(t *Type, v reflect.Value) {
 	n := v.Len()
 	elems := w.newColumn(t.elem, v.Type().Elem(), n)
@@ -283,7 +295,8 @@ func (w *writer) draftList(t *Type, v reflect.Value) {
 	})
 }
 
-// draftMap captures the entries of the large map v, so that they can be sorted and written later even if v changes.
+// draftMap copies the entries of the large map v, and leaves a placeholder in the output. The copied entries are sorted
+// and written there later, so v may change in the meantime.
 func (w *writer) draftMap(t *Type, v reflect.Value) {
 	n := v.Len()
 	keys, elems := w.newColumn(t.key, v.Type().Key(), n), w.newColumn(t.elem, v.Type().Elem(), n)
@@ -297,8 +310,8 @@ func (w *writer) draftMap(t *Type, v reflect.Value) {
 	w.close(keys)
 	w.close(elems)
 	w.noteCopy(t, v, elems)
-	// Cache the sorted keys. The function below runs several times: once for each validation of the encoding, and once
-	// to save it.
+	// Sort the keys only once. The callback below runs whenever the encoding is produced, which may happen several
+	// times: to verify it, and again to save it.
 	var sorted *sortedKeys
 	w.later(func(w *writer) {
 		if sorted == nil {

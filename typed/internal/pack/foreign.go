@@ -8,10 +8,10 @@ import (
 	"reflect"
 )
 
-// A foreign codec may ignore a type's marshaling methods, as encoding/json ignores MarshalBinary. The type alone
-// doesn't show whether data is then lost, because the exported fields often hold all of the data. So each value makes a
-// round trip through the codec, and the output of its own marshaling method is compared before and after the round
-// trip.
+// This file detects data that a user's custom codec loses by ignoring a type's marshaling methods, as encoding/json
+// ignores MarshalBinary. Examining the type is not enough, because the exported fields often hold all the data anyway.
+// So actual values are encoded and decoded with the codec. Data was lost if the type's marshaling method then returns
+// different bytes for the copy than for the original.
 
 // hides reports whether t has a field, such as an unexported one, that only its marshaling methods can store.
 func (c *compiler) hides(t reflect.Type) bool {
@@ -23,7 +23,8 @@ func (c *compiler) hides(t reflect.Type) bool {
 	return false
 }
 
-// SetCodec stores the foreign codec of t, which [Type.Inspect] uses to test round trips.
+// SetCodec registers the user's custom codec for t. [Type.Inspect] encodes and decodes values with it, to check that
+// they don't change.
 func (t *Type) SetCodec(encode func(any) ([]byte, error), decode func([]byte, any) error) {
 	t.copy = func(to, from any) (err error) {
 		defer catch(&err)
@@ -46,8 +47,9 @@ func (t *Type) CheckCodec(v any) error {
 	return nil
 }
 
-// tryCodec encodes and decodes v, whose type has its own marshaling methods, with the user's custom codec. It records a
-// data loss if the value changes. It ignores errors, because the codec may accept only whole states and arguments.
+// tryCodec encodes and decodes v with the user's custom codec, and records a problem if the value changes. v's type has
+// its own marshaling methods, which the codec may ignore. Errors from the codec are not reported, because v may be a
+// nested value, and the codec may support only the top-level type.
 func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
 		return
@@ -71,8 +73,9 @@ func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	}
 }
 
-// ownBytes calls a value's own marshaling method, and returns the method's name and output. It prefers text formats,
-// because they have the fewest incidental details, such as the name of a time zone.
+// ownBytes marshals a value with its own method, so that two values can be compared. It returns the method's name and
+// output. It prefers MarshalJSON and MarshalText, whose output has fewer irrelevant details, such as the name of a time
+// zone.
 func ownBytes(pointer reflect.Value) (method string, b []byte, err error) {
 	defer catch(&err)
 	var write func() ([]byte, error)

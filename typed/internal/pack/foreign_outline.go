@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// An Outline describes the types that another member can decode. Bytes from a user's custom (foreign) codec can't be
-// checked against it, because their format is unknown. So this file checks the decoded Go value instead.
+// This file checks whether another member can decode a value when the user has a custom codec. Normally the encoded
+// bytes are compared with that member's schema ([Outline]). This package can't parse a custom codec's bytes, so it
+// compares the Go value with the schema instead.
 
 // codecTags lists the struct tags with which common codecs rename a field.
 var codecTags = []string{"json", "msgpack", "cbor", "bson", "yaml", "toml", "xml"}
 
-// foreignName returns the name by which members identify a field when they compare their types and a custom codec is in
-// use. We don't know which struct tag that codec reads (json, cbor, ...), so the result joins the names from all common
-// tags.
+// foreignName returns a field's name for the schema ([Outline]) when the user has a custom codec. That codec may take
+// the name from any struct tag (json, cbor, ...), so the result joins the names from all common tags. A rename in any
+// of them then counts as a different field.
 func foreignName(f *field, tag reflect.StructTag) string {
 	var names []string
 	for _, key := range codecTags {
@@ -31,9 +32,9 @@ func foreignName(f *field, tag reflect.StructTag) string {
 	return strings.Join(names, ",")
 }
 
-// CheckForeign returns an error if the Go value *v does not fit the named type in o. It replaces [Outline.Check] when
-// the user has a custom codec, whose bytes this package can't parse. t must be compiled with [Rules.Foreign], and
-// [Type.SetCodec] must have been called.
+// CheckForeign returns an error if the program that o describes could not decode *v as the type with the given name.
+// Use it instead of [Outline.Check] with a custom codec, whose bytes this package can't parse. t describes *v. It must
+// be compiled with [Rules.Foreign], and have its codec set ([Type.SetCodec]).
 func (o *Outline) CheckForeign(name []byte, t *Type, v any) error {
 	f := o.parts[plainParts].field(hashName(name))
 	if f == nil {
@@ -106,9 +107,9 @@ func (c foreignCheck) fields(p *part, t *Type, v reflect.Value) error {
 	return nil
 }
 
-// stopsAtZero reports whether the field f, even when it is zero, breaks decoding on a member whose struct lacks f. To
-// find out, it encodes a test struct that has f with the custom codec, and decodes the bytes into a struct without f.
-// It returns false if the codec can't handle the test structs at all.
+// stopsAtZero reports whether a member whose struct lacks the field f would fail to decode a value even if f is zero.
+// That happens if the user's custom codec writes zero fields and rejects unknown ones. stopsAtZero tests this on two
+// generated structs, one with f and one without. It returns false if the codec can't handle generated structs.
 func (c foreignCheck) stopsAtZero(f reflect.StructField) bool {
 	without := []reflect.StructField{{Name: f.Name + "Beside", Type: reflect.TypeFor[bool]()}}
 	with := append(without, reflect.StructField{Name: f.Name, Type: f.Type, Tag: f.Tag})

@@ -10,17 +10,19 @@ import (
 // A struct inherits the methods of its embedded fields. An inherited marshaling method encodes only the embedded field,
 // so the struct's other fields would be lost. This file detects that mistake.
 
-// CompileSaved is like [Compile] for a state type that saves and loads itself with the methods named write and read.
-// The result can only be used for [Type.Inspect].
+// CompileSaved is like [Compile], but for a state type that has its own methods for saving and loading snapshots. The
+// two strings are the names of those methods. The result can only be used for [Type.Inspect].
 func CompileSaved(t reflect.Type, write, read string) (*Type, error) {
 	c, p, at := newCompiler(Rules{}), &Type{form: formBinary}, placeOf(t)
 	p.name = at.path
 	return p, c.checkInherited(p, t, at, write, read)
 }
 
-// checkInherited finds the fields that would be lost because t inherits its marshaling methods from an embedded field.
-// The arguments write and read are the names of those methods. If the decoding method is inherited, a field that
-// clearly holds data is an error. The remaining fields may be locks or caches, so they are only recorded in p.lost.
+// checkInherited handles a struct t that inherits its marshaling methods from an embedded field, so that its other
+// fields would not be saved. The two strings name the encoding and the decoding method.
+//
+// It returns an error if the decoding method is inherited and one of the other fields clearly holds data. Fields that
+// might be mere locks or caches are only recorded in p.lost, for a later warning.
 func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read string) error {
 	method, index := read, origin(t, read)
 	if index == nil {
@@ -39,8 +41,9 @@ func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read
 			if f.Index[0] == i || c.skips(f) || f.Type.Size() == 0 {
 				continue
 			}
-			// An inherited decoding method can't restore the outer field f, so reject f if it holds data. If the outer
-			// type declares its own decoding method, that method may recompute f, so f is allowed.
+			// Reject the type if f holds data and the decoding method is inherited, because that method restores only
+			// the embedded field. A decoding method that the struct declares itself might recompute f, so that case is
+			// allowed.
 			if method == read && isData(f) {
 				return at.refuse("inherits %s from %v, so its field %s would be lost: write the methods %s "+
 					"and %[1]s for the outer type, or tag the field `codec:\"-\"` if it may be lost",
@@ -53,21 +56,23 @@ func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read
 	return nil
 }
 
-// isData reports whether a field would be stored if its struct had no methods.
+// isData reports whether f looks like data rather than a lock or a cache: it is exported or an embedded struct, and
+// this package can encode its type.
 func isData(f reflect.StructField) bool {
 	if !f.IsExported() && (!f.Anonymous || f.Type.Kind() != reflect.Struct) {
 		return false
 	}
-	// Test whether the field's type can be encoded. Use shallow mode, because a full analysis could call isData for
-	// this field again, and recurse forever.
+	// Test whether the field's type can be encoded, but don't descend into nested types that have marshaling methods.
+	// That could lead back to this field, and recurse forever.
 	c := newCompiler(Rules{Tables: true})
 	c.shallow = true
 	_, err := c.compile(f.Type, place{})
 	return err == nil
 }
 
-// origin returns the index of the embedded field from which *t inherits a method, or nil if the
-// method is its own or missing. It does not look beyond an embedded pointer or interface.
+// origin finds the embedded field from which the struct t inherits the given method, and returns its path for
+// FieldByIndex. It returns nil if t declares the method itself or lacks it. The path ends at the first embedded pointer
+// or interface.
 func origin(t reflect.Type, method string) (index []int) {
 	if t.Kind() != reflect.Struct || !hasMethod(t, method) || declares(t, method) {
 		return nil
@@ -84,7 +89,6 @@ func origin(t reflect.Type, method string) (index []int) {
 	return index
 }
 
-// hasMethod reports whether a variable of the type has a method.
 func hasMethod(t reflect.Type, name string) bool {
 	_, byValue := t.MethodByName(name)
 	_, byPointer := reflect.PointerTo(t).MethodByName(name)

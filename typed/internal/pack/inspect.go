@@ -15,15 +15,15 @@ type Inspection struct {
 	// dropped is an error message about a field whose value the user's custom codec loses. It is empty if no such field
 	// was found.
 	dropped string
-	// budget is how many more values may be visited. It is negative once the search has been abandoned.
+	// budget is how many more nested values the inspection may visit. A negative budget means that it has given up.
 	budget int
 	depth  int
 	// spans holds the memory ranges of all visited pointers, maps and slices.
 	spans  []span
 	losses map[string]bool
 
-	// copies holds copies of the elements of large maps and slices. They can be inspected later, while the originals
-	// change. See [Draft.Inspect].
+	// copies holds point-in-time copies of the elements of large maps and slices. Inspecting the copies can be
+	// deferred, because commands modify only the originals. See [Draft.Inspect].
 	copies map[collection]reflect.Value
 	// later holds the postponed inspections of large maps and slices. [Inspection.Losses] runs them.
 	later []func()
@@ -57,8 +57,9 @@ const (
 	maxKeysTried = 1000
 )
 
-// Inspect searches *v for data that encoding would lose, such as shared memory and time zones. It gives up and returns
-// nil if *v is cyclic, or consists of more values than limit. The caller may modify *v once Inspect has returned.
+// Inspect searches *v for anything that encoding and decoding would lose, such as pointer aliasing and time zones. It
+// returns nil if *v is cyclic, or if the number of nested values exceeds the limit. The caller may modify *v once
+// Inspect has returned.
 func (t *Type) Inspect(v any, limit int) *Inspection { return t.inspect(v, limit, nil) }
 
 func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *Inspection {
@@ -72,8 +73,8 @@ func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *I
 	return in
 }
 
-// Losses describes the first few properties of the value that a round trip would lose. Each message names a field, and
-// says how to fix it.
+// Losses finishes the inspection, and returns messages for the first few problems found, such as aliased pointers that
+// decoding would separate. Each message names a field, and says how to fix it.
 func (in *Inspection) Losses() []string {
 	for _, visit := range in.later {
 		visit()
@@ -136,8 +137,8 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth--
 }
 
-// postpone queues the elements of the map or slice v to be inspected later, by [Inspection.Losses], and reports whether
-// it did. That is possible only if in.copies has a copy of the elements, because v itself may change in the meantime.
+// postpone tries to defer the inspection of the map or slice v until [Inspection.Losses] is called. v may change by
+// then, so this requires an existing copy of its elements. If postpone returns false, the caller must inspect v now.
 func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 	t := at.typ
 	if t.form != formList && t.form != formMap {
@@ -188,8 +189,8 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 	}
 }
 
-// enter returns the child node of s for struct field i, and creates it on first use. For a pointer, list or map, i is 0
-// and the child stands for the elements.
+// enter extends the field path s by one step, for example from "State" to "State.Users", and caches the result. For a
+// struct, i selects the field. For a pointer, list or map, i is 0 and the step leads to the elements.
 func (s *spot) enter(i int) *spot {
 	if s.inner == nil {
 		s.inner = make([]*spot, max(len(s.typ.fields), 1))
@@ -241,15 +242,16 @@ func (t *Type) hasOwnPart() bool {
 }
 
 func comesBackEqual(t *Type, key reflect.Value) (equal bool) {
-	// Return false if the comparison panics, which happens if UnmarshalBinary has stored an incomparable value in the
-	// key.
+	// Treat a panic as "not equal". Comparing the map keys panics if UnmarshalBinary has put an incomparable value,
+	// such as a slice, into an interface field.
 	defer func() { _ = recover() }()
 	again := reflect.New(key.Type())
 	b, err := t.Append(nil, key.Addr().Interface())
 	return err == nil && t.Decode(b, again.Interface()) == nil && again.Elem().Equal(key)
 }
 
-// zone records a loss if t would be decoded in a different time zone.
+// zone reports a problem if encoding and decoding would change the time zone of t. keepsOffset says whether the
+// encoding preserves at least the UTC offset.
 func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
 	if t.Location() == time.UTC {
 		return

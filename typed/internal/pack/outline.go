@@ -11,7 +11,8 @@ import (
 // Outline describes a set of named types, so that another member can tell which encoded values this program can decode.
 // It is small enough to send, because it has only a hash of each name. Its format is in docs/internals/FORMAT.md.
 type Outline struct {
-	// parts holds the plain (predefined) types, then a root struct with a field for each named type, then the rest.
+	// parts lists all types in the schema. The primitive types come first. They are followed by a synthetic struct that
+	// maps each top-level name to its type, and then by all other composite types.
 	parts []part
 }
 
@@ -28,14 +29,15 @@ type outlinedField struct {
 	part int
 }
 
-// These codes identify the kind of each type (part) in an [Outline]. Codes below plainParts are predefined types. Their
-// index in Outline.parts equals their code, so an encoded outline need not list them.
+// These codes identify the kinds of types in a schema ([Outline]). Codes below plainParts are primitive types. A
+// primitive type's index in Outline.parts always equals its code, so primitive types are omitted when the schema is
+// encoded.
 const (
 	partAny  = 0 // any value is accepted
 	partBool = 1
-	// The three codes after partInt8 stand for int16, int32 and int64.
+	// Codes 2 to 5 stand for int8, int16, int32 and int64.
 	partInt8 = 2
-	// The three codes after partUint8 stand for uint16, uint32 and uint64.
+	// Codes 6 to 9 stand for uint8, uint16, uint32 and uint64.
 	partUint8   = 6
 	partFloat32 = 10
 	partFloat64 = 11
@@ -54,14 +56,16 @@ const (
 	partMap       = 21
 )
 
-// Named is a type with a name. If Type is nil, the outline accepts any value under that name.
+// Named is an input to [NewOutline]: a type, and the name under which the schema lists it. If Type is nil, the schema
+// accepts any value under that name.
 type Named struct {
 	Name   string
 	Type   *Type
 	GoType reflect.Type
 }
 
-// NewOutline returns the outline of some types.
+// NewOutline builds a compact schema of the given types. Other members use it to check which values this program can
+// decode.
 func NewOutline(types []Named) *Outline {
 	b := outliner{Outline: emptyOutline(), numbers: map[reflect.Type]int{}}
 	b.parts = append(b.parts, part{code: partStruct})
@@ -90,7 +94,8 @@ type outliner struct {
 	foreign bool
 }
 
-// add adds a type to the outline unless it is there already, and returns its index in parts.
+// add adds a type to the schema that is being built, unless it is already there. It returns the type's index in
+// b.parts.
 func (b outliner) add(t *Type, goType reflect.Type) int {
 	switch kinds[t.form] {
 	case KindBool:
@@ -125,7 +130,7 @@ func (b outliner) add(t *Type, goType reflect.Type) int {
 	return number
 }
 
-// widthOf returns 0 to 3 for numbers of 1 to 8 bytes.
+// widthOf returns 0, 1, 2 or 3 for a numeric type of 8, 16, 32 or 64 bits.
 func widthOf(number reflect.Type) int {
 	return map[int]int{8: 0, 16: 1, 32: 2, 64: 3}[number.Bits()]
 }
@@ -252,8 +257,8 @@ func DecodeOutline(b []byte) (*Outline, error) {
 // Has reports whether the outline has a type with the given name.
 func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashName(name)) != nil }
 
-// Check returns an error if [Type.Decode] would fail to decode value into the named type. It does not call the methods
-// of types that marshal themselves, and does not detect duplicate map keys.
+// Check looks up a type by name in the schema o, and returns an error if [Type.Decode] could not decode the given bytes
+// as that type. It can't detect duplicate map keys, or errors that a user's UnmarshalBinary method would return.
 func (o *Outline) Check(name, value []byte) error { return o.checkNamed(name, reader{b: value}) }
 
 func (o *Outline) checkNamed(name []byte, r reader) error {
@@ -262,8 +267,8 @@ func (o *Outline) checkNamed(name []byte, r reader) error {
 		return fmt.Errorf("there is no %q", name)
 	}
 	if f.part == partAny {
-		// Any value is accepted here. Don't even parse it, because it may come from a custom codec instead of
-		// MessagePack.
+		// The schema accepts any value under this name. Don't parse the bytes, because they may come from a custom
+		// codec and not be MessagePack.
 		return nil
 	}
 	o.check(&r, &o.parts[f.part])
@@ -285,8 +290,8 @@ func (o *Outline) check(r *reader, p *part) {
 	r.depth--
 }
 
-// fits reports whether an encoded value could be decoded into the type p. The caller has already read the value's
-// header, and passes it as the last argument. fits reads the rest from r.
+// fits reports whether an encoded value could be decoded as the type p. The item is the value's MessagePack header,
+// which was already read. The elements of a list or map are still to be read from r.
 func (o *Outline) fits(r *reader, p *part, it item) bool {
 	switch c, n := p.code, it.number; it.form {
 	case formPointer:
@@ -345,14 +350,14 @@ func (o *Outline) checkField(r *reader, p *part) {
 	}
 }
 
-// LacksField compares the definitions of the named type in two outlines. It reports whether o is missing a field, at
-// any depth, that the other outline has.
+// LacksField looks up a type by name in two schemas. It reports whether the other schema's version of the type has a
+// field, at any depth, that o's version lacks.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
 	return !o.matches(name, other, func(_, _ *part) bool { return true })
 }
 
-// Holds reports whether the named type in o can represent every value of the same type in other, as far as the outlines
-// show. The type in o may have additional fields and wider numbers.
+// Holds looks up a type by name in two schemas. It reports whether o's version of the type can represent every value of
+// the other version, as far as the schemas show. For example, o's version may have additional fields or wider integers.
 func (o *Outline) Holds(name []byte, other *Outline) bool {
 	return o.matches(name, other, func(a, b *part) bool {
 		switch ours, theirs := a.code, b.code; {
@@ -368,8 +373,8 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches compares the definitions of the named type in two outlines, recursively. It returns false if o is missing a
-// field that the other outline has, or if the callback alike returns false for any pair of corresponding types.
+// matches looks up a type by name in two schemas, and walks both versions of it in parallel. It returns false if o's
+// version lacks a field of the other version, or if the callback rejects a pair of corresponding types.
 func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
@@ -400,8 +405,8 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				left = append(left, pair{same.part, f.part})
 			}
 		default:
-			// Queue the key types and the element types for comparison. If a type has no key or element, the index is
-			// 0. That index means "any type", and always matches.
+			// Compare the key types and the element types next. For a type without keys or elements, these fields are 0
+			// (partAny), which matches everything.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}

@@ -10,22 +10,22 @@ import (
 	"time"
 )
 
-// ownType describes a type that marshals itself.
+// ownType describes the behavior of a type that has its own MarshalBinary and UnmarshalBinary methods.
 type ownType struct {
 	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
 	zero []byte
-	// zeroReturns is true if the zero value is still zero after MarshalBinary and UnmarshalBinary. Any value with the
-	// same encoding can then be treated as zero.
+	// zeroReturns is true if marshaling and unmarshaling the type's zero value yields the zero value again. A field
+	// that marshals to the same bytes can then safely be omitted.
 	zeroReturns bool
 	// zeroFails is true if UnmarshalBinary rejects the encoding of the zero value, as it does for a null uuid.NullUUID.
 	zeroFails bool
-	// zeroDiffers is true if the zero value behaves differently after a round trip, for example because UnmarshalBinary
-	// allocates a map. Commands may rely on that difference.
+	// zeroDiffers is true if marshaling and unmarshaling the type's zero value yields a value that behaves differently.
+	// For example, UnmarshalBinary may allocate a map, which a command handler then expects to be non-nil.
 	zeroDiffers bool
 	// wrapsTime is true if the type only wraps a time.Time, and has the same encoding.
 	wrapsTime bool
-	// hides is true if the type has a field, such as an unexported one, that a custom codec would lose unless it calls
-	// the type's marshaling methods.
+	// hides is true if only the type's own marshaling methods can save all of its fields, for example because one is
+	// unexported. A custom codec that ignores those methods would lose data.
 	hides bool
 	// pins is true for a typed.Log, whose only field implements [Pinner]. Its content can be snapshotted now and
 	// encoded later.
@@ -35,8 +35,8 @@ type ownType struct {
 // Pinner is a value that can take a cheap snapshot of itself, and encode that snapshot later. Its encoding must always
 // be decodable. The event list inside a typed.Log implements it.
 type Pinner interface {
-	// Pin captures the current content. It returns a lower bound of the encoded length, and a function that returns the
-	// bytes that MarshalBinary would have returned at the time of Pin.
+	// Pin takes a snapshot of the value. The returned function encodes that snapshot in the format of MarshalBinary,
+	// even if the value has changed since. The returned number is a lower bound of the encoded length.
 	Pin() (least uint64, encode func() []byte)
 }
 
@@ -46,7 +46,7 @@ func holdsPinner(t reflect.Type) bool {
 		reflect.PointerTo(t.Field(0).Type).Implements(reflect.TypeFor[Pinner]())
 }
 
-// foreignMethods lists the methods that a foreign codec may call to encode a value.
+// foreignMethods lists the marshaling methods that a user's custom codec may call to encode a value.
 var foreignMethods = []string{"MarshalJSON", "MarshalText", "GobEncode", "ProtoReflect"}
 
 // marshals reports whether t encodes itself.
@@ -73,8 +73,8 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 	if c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t); !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
 	} else {
-		// Look for fields that an inherited marshaling method would not save. Record them for a warning, but don't
-		// reject the type: the custom codec may call a different method.
+		// If t inherits its marshaling method from an embedded field, that method won't save t's other fields. Record
+		// those fields for a warning. Don't reject t, because the user's custom codec may not use that method at all.
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
 		first := slices.IndexFunc(methods, func(m string) bool { return hasMethod(t, m) })
 		err = c.checkInherited(p, t, at, methods[first], "")
@@ -106,8 +106,8 @@ func probe(t reflect.Type) (own ownType) {
 	return own
 }
 
-// printsAsZero reports whether v has a String method that returns the same text as for the zero value of its type. If
-// so, v is assumed to behave like the zero value, as a decoded decimal 0 does.
+// printsAsZero reports whether v has a String method that returns the same text as for the zero value of its type. This
+// is a heuristic for values that are equivalent to the zero value, but have a different internal representation.
 func printsAsZero(v reflect.Value) (same bool) {
 	defer func() { _ = recover() }()
 	zero, ok := reflect.New(v.Type()).Interface().(fmt.Stringer)
@@ -155,16 +155,19 @@ func catch(err *error) {
 	}
 }
 
-// Zeros selects when the encoder omits a zero-valued field that has a MarshalBinary method. The choice matters for
-// types whose zero value changes in a round trip. For example, a zero decimal contains a nil pointer, but after
-// decoding it contains a pointer to 0.
+// Zeros selects whether the encoder omits a zero-valued struct field whose type has a MarshalBinary method. The choice
+// matters because an omitted field is decoded as the Go zero value, whereas UnmarshalBinary may produce something else.
+// For example, it may replace a nil *big.Int inside a decimal with a pointer to 0.
 type Zeros uint8
 
 const (
-	// KeepZero writes a field that has a MarshalBinary method even if the field is zero, as release 6 of this library
-	// does. Use KeepZero or OmitBlank to hash a state: with these, the bytes are the same before and after a restore.
+	// KeepZero writes a field that has a MarshalBinary method even if the field is zero. It matches the behavior of an
+	// older release (6) of this library.
+	//
+	// To hash a state, use KeepZero or OmitBlank. Only these modes give the same bytes before and after the state is
+	// restored from a snapshot.
 	KeepZero Zeros = iota
-	// OmitZero omits the field if it is the Go zero value.
+	// OmitZero omits a field that has a MarshalBinary method if the field equals its type's zero value.
 	OmitZero
 	// OmitBlank omits a field that marshals itself if its MarshalBinary returns the same bytes as for the zero value.
 	OmitBlank
@@ -179,8 +182,9 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// Decide whether to write this zero field. Arguments and results (!w.lasting) include it if UnmarshalBinary makes a
-	// difference, for example by allocating a map. All releases have done so, and the receiver may rely on that call.
+	// The field is zero, and is normally omitted. But in a command's argument or result (!w.lasting), write it if its
+	// UnmarshalBinary has an effect, such as allocating a map. The receiver may rely on that effect, because all
+	// earlier releases wrote such fields.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -198,9 +202,9 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned takes a snapshot of the typed.Log in v, to be encoded later. It does nothing and returns false if the encoding
-// might be shorter than 64 KiB. The MessagePack type code has to be written now, and below that size it depends on the
-// exact length.
+// pinned takes a snapshot of the typed.Log in v, and defers encoding it. The MessagePack type code must be written now,
+// although it depends on the encoded length. All lengths from 64 KiB up share one code, so pinned does nothing and
+// returns false if the encoding might be shorter.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()
@@ -233,8 +237,8 @@ func (r *reader) marshaled(own *ownType, v reflect.Value, data []byte) {
 	}
 }
 
-// noOffset is the zone that a decoded time gets if its original was in the local zone of a machine that runs in UTC. It
-// can't be time.UTC, because a time in time.UTC is marshaled differently.
+// noOffset is the zone for a decoded time that has offset 0, but was not in time.UTC, such as a local time on a machine
+// set to UTC. Using time.UTC instead would change the bytes when the time is marshaled again.
 var noOffset = time.FixedZone("UTC", 0)
 
 // fixZone replaces the zone of t with a fixed offset, so that t is the same on every machine. UnmarshalBinary of

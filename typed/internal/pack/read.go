@@ -22,9 +22,11 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
-// Check verifies that b can be decoded, by decoding it into v. For a command's argument, or any other type without
-// [Rules.Lasting], it is stricter than [Type.Decode]: it also fails if an UnmarshalBinary method rejects its type's
-// encoded zero value. Members on release 6 of this library would fail on such a value.
+// Check verifies that b can be decoded, by decoding it into v.
+//
+// Some UnmarshalBinary methods reject the encoding of their own zero value. [Type.Decode] works around that, but
+// members that still run release 6 of this library don't. So Check fails on such a value, unless t is a state type
+// ([Rules.Lasting]).
 func (t *Type) Check(b []byte, v any) error {
 	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
 }
@@ -46,24 +48,26 @@ type reader struct {
 	b []byte
 	// src supplies the bytes that follow b. It is nil if there are no more.
 	src io.Reader
-	// ahead is the size of the last read-ahead from src.
+	// ahead is how many bytes the reader last tried to prefetch from r.src.
 	ahead   int
 	lenient bool
 	zeros   bool
-	// literal disables a workaround. Normally the reader skips UnmarshalBinary for an encoded zero value that the
-	// method is known to reject. Release 6 of this library lacks the workaround, and [Type.Check] sets literal to test
-	// whether that release could decode a value.
+	// literal makes the reader always call UnmarshalBinary, as release 6 of this library does. Normally the call is
+	// skipped for a zero value that the method is known to reject. [Type.Check] sets this flag to test whether members
+	// on that old release could decode a value.
 	literal bool
 	depth   int
-	err     error // once it is set, b is empty
+	// err is the first decoding error. Setting it also discards the remaining input, so that all further reads fail.
+	err error
 }
 
-// item is the head of an encoded value.
+// item is one MessagePack token: a complete scalar value, or the header of a list or map.
 type item struct {
 	// form is the kind of the encoded value. Negative integers have formInt, and all other integers formUint. Nil has
 	// formPointer, and both maps and structs have formMap.
-	form   form
-	number uint64 // the bits of a number, 1 for true, or the length of a list or map
+	form form
+	// number holds the raw bits of an integer or float, 0 or 1 for a boolean, or the length of a list or map.
+	number uint64
 	data   []byte // the content of a string, byte string or time
 }
 
@@ -111,7 +115,7 @@ func (r *reader) take(n uint64) []byte {
 	return b
 }
 
-// number reads 1, 2, 4 or 8 bytes, for a width of 0 to 3.
+// number reads a big-endian unsigned integer of 1<<width bytes.
 func (r *reader) number(width byte) (n uint64) {
 	for _, b := range r.take(1 << width) {
 		n = n<<8 | uint64(b)

@@ -21,7 +21,8 @@ type Shape struct {
 	Key    *Shape       `json:",omitempty"` // key of a map
 	Elem   *Shape       `json:",omitempty"` // element of a pointer, list or map
 	Fields []FieldShape `json:",omitempty"` // fields of a struct, sorted by name
-	// Always is true if a field of this shape is encoded in an argument even when the field is zero.
+	// Always is true if the encoding of a command's argument includes a field of this type even when the field is zero.
+	// Most zero fields are omitted.
 	Always bool `json:"-"`
 }
 
@@ -33,24 +34,25 @@ type FieldShape struct {
 	Tag    reflect.StructTag `json:"-"`
 }
 
-// Kind says what a [Shape] is.
+// Kind is the category of the type that a [Shape] describes, such as integer, list or struct.
 type Kind string
 
 // The kinds of shapes.
 const (
-	KindBool      Kind = "bool"
-	KindInt       Kind = "int"
-	KindUint      Kind = "uint"
-	KindFloat     Kind = "float"
-	KindString    Kind = "string"
-	KindBytes     Kind = "bytes"
-	KindTime      Kind = "time"
-	KindOwn       Kind = "own" // the type encodes itself, so only its Name is known
-	KindPointer   Kind = "pointer"
-	KindList      Kind = "list"
-	KindMap       Kind = "map"
-	KindStruct    Kind = "struct"
-	KindRecursive Kind = "recursive" // the type contains itself, see Up
+	KindBool    Kind = "bool"
+	KindInt     Kind = "int"
+	KindUint    Kind = "uint"
+	KindFloat   Kind = "float"
+	KindString  Kind = "string"
+	KindBytes   Kind = "bytes"
+	KindTime    Kind = "time"
+	KindOwn     Kind = "own" // the type encodes itself, so only its Name is known
+	KindPointer Kind = "pointer"
+	KindList    Kind = "list"
+	KindMap     Kind = "map"
+	KindStruct  Kind = "struct"
+	// KindRecursive is a reference back to an enclosing type, in a type that contains itself. Shape.Up says which one.
+	KindRecursive Kind = "recursive"
 )
 
 var kinds = map[form]Kind{

@@ -12,12 +12,12 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
-// Table is the non-generic implementation of typed.Map[K, V]. It stores its values encoded, so callers can't modify
-// them through a reference. Its methods take a *K and a *V, and panic if a value can't be encoded and decoded again. A
-// Table is encoded like a Go map, or as nil if it is empty.
+// Table is the non-generic implementation of typed.Map[K, V]. It stores values in encoded form, so callers can't modify
+// them through a reference. Its methods take keys as *K and values as *V, and panic if a value can't be encoded or
+// decoded. A Table is encoded like a Go map, or as nil if it is empty.
 //
-// This package recognizes a typed.Map by reflection, as a struct with two fields. The first has the type [0]func(K) V,
-// which reveals K and V. The second is the Table.
+// A typed.Map must be a struct with exactly two fields, because this package recognizes it by that layout. The first is
+// a zero-size marker of type [0]func(K) V, from which reflection recovers K and V. The second is the Table.
 type Table struct {
 	tree     *btree.Tree // nil until the table is first used
 	readOnly bool
@@ -58,7 +58,8 @@ func (t *Table) Len() int {
 	return t.tree.Len()
 }
 
-// Get decodes the value of a key into value, which is zero.
+// Get looks up *key, decodes its value into *value, and reports whether the key exists. *value must be zero before the
+// call.
 func (t *Table) Get(key, value any) (ok bool) {
 	if ok = t.Peek(key, value); ok {
 		t.report(key, value, false)
@@ -97,8 +98,8 @@ func (t *Table) Stored(key any) []byte {
 	return b
 }
 
-// Track makes j record changes to the table, so that they can be undone. A table whose tree is still nil needs no
-// recording: the caller also saves and restores the Table struct, which resets the tree to nil.
+// Track records all further changes to the table in the undo log j. It does nothing if the table's tree is not
+// allocated yet. To undo changes in that case, the caller restores its saved copy of the Table struct.
 func (t *Table) Track(j *btree.Journal) {
 	if t.tree != nil {
 		j.Track(t.tree)
@@ -154,7 +155,8 @@ func must(err error) {
 
 const signBit = 1 << 63
 
-// treeKey returns a string that is ordered like the key.
+// treeKey converts a string or integer key to the string under which the B-tree stores it. The conversion preserves the
+// order of keys.
 func treeKey(key reflect.Value) string {
 	var b [8]byte
 	switch {
@@ -168,7 +170,8 @@ func treeKey(key reflect.Value) string {
 	return string(b[:])
 }
 
-// setKey is the inverse of treeKey.
+// setKey converts the B-tree key s back to the original string or integer, and stores it in key. It is the inverse of
+// treeKey.
 func setKey(key reflect.Value, s string) {
 	switch {
 	case key.Kind() == reflect.String:
@@ -194,8 +197,8 @@ func valueTypeOf(value any) *Type {
 	return t
 }
 
-// compileValue compiles the value type of a table. Values are encoded like any other part of the state, but need no
-// check for shared memory, because the table stores copies.
+// compileValue compiles the type V of a typed.Map[K, V]. It skips the check for aliased pointers that the rest of the
+// state gets, because a typed.Map stores encoded copies of its values.
 func compileValue(t reflect.Type, at place) (*Type, error) {
 	c := newCompiler(Rules{})
 	compiled, err := c.compile(t, at)
@@ -205,8 +208,8 @@ func compileValue(t reflect.Type, at place) (*Type, error) {
 	return compiled, err
 }
 
-// stored encodes v as a value of a [Table], and fails if the result could not be decoded again. It uses buffer as
-// scratch space, and returns it as the second result for reuse.
+// stored encodes v for storage in a typed.Map, and fails if the bytes could not be decoded again. It returns the newly
+// allocated encoding, and the scratch buffer for reuse in the next call.
 func (t *Type) stored(buffer []byte, v reflect.Value) (b, _ []byte, err error) {
 	buffer, err = t.Append(buffer[:0], v.Addr().Interface())
 	if err == nil && t.callsUserCode {
@@ -241,9 +244,9 @@ func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
 	return p, err
 }
 
-// checkTables rejects a typed.Map that is inside a pointer, list or map. Such Maps can't be allocated in advance, and a
-// copy of an unallocated Map would not share its entries. indirect is true if t itself is inside such a container. seen
-// stops the recursion for recursive types.
+// checkTables rejects a typed.Map that is nested inside a pointer, slice, array or map. Every typed.Map must be
+// allocated in advance, so that copies of it share their entries, and that is impossible inside such a container. Pass
+// indirect=true if t itself is inside one.
 func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
 	if indirect && seen[t] {
 		return nil
@@ -267,7 +270,7 @@ func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
 	return nil
 }
 
-// table writes a table, and reports whether it is empty.
+// table encodes a typed.Map, and reports whether it is empty.
 func (w *writer) table(t *Type, table *Table) (empty bool) {
 	if table.Len() == 0 {
 		w.b = append(w.b, codeNil)
@@ -292,8 +295,9 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 		for _, e := range run {
 			setKey(key, e.Key())
 			w.value(t.key, key)
-			// The stored bytes omit zero-valued fields that have a MarshalBinary method. If this writer has another
-			// policy for such fields, the bytes can't be copied as they are, so decode the value and encode it again.
+			// A typed.Map stores its values already encoded, in OmitZero mode, so the bytes can normally be copied.
+			// Other modes treat zero fields with a MarshalBinary method differently, and require decoding and
+			// re-encoding the value.
 			if t.elem.callsUserCode && w.ownZeros != OmitZero {
 				elem.SetZero()
 				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
@@ -308,9 +312,9 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	}
 }
 
-// byEncoding returns the entries sorted by their encoded keys, which is the order in which a Go map is written. It
-// groups the keys by the first byte and the length of their encoding. Within each group the tree's order is already
-// right, so only the groups need sorting.
+// byEncoding returns the entries of s ordered by the MessagePack encoding of their keys, as this package orders all
+// maps. It avoids a full sort by putting the keys into buckets, by the first byte and the length of their encoding. The
+// tree already yields each bucket's keys in the right order, so only the buckets are sorted.
 func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
 	type class struct{ first, length int }
 	runs := map[class][]btree.Entry{}

@@ -5,16 +5,18 @@ import (
 	"strings"
 )
 
-// Watcher observes the values that a [Table] returns and stores. It is used only in tests.
+// Watcher is a test hook that is called for each read and write of a typed.Map entry.
 //
-// The key is in the tree's internal format; see [KeyOf]. The value points to a shallow copy of the caller's value, so
-// it reflects later changes through a pointer, slice or map. It is nil if the key is deleted.
+// Use [KeyOf] to convert the key to its Go type. The value is nil for a deletion. Otherwise it points to a shallow copy
+// of the value that was read or written, so the hook can detect later changes to the value's slices, maps and pointer
+// targets.
 type Watcher func(key string, value any, write bool)
 
 // Watch registers w to be called after each read and each write of an entry.
 func (t *Table) Watch(w Watcher) { t.watcher = w }
 
-// report calls the watcher, if there is one. The arguments point to a key and a value, as in the table's methods.
+// report notifies the table's test hook ([Watcher]), if any, that an entry was read or written. The key and the value
+// are passed as pointers.
 func (t *Table) report(key, value any, write bool) {
 	if t.watcher != nil {
 		t.callWatcher(key, value, write)
@@ -41,8 +43,8 @@ func KeyOf(mapType reflect.Type, key string) any {
 	return k.Interface()
 }
 
-// StoredCopy returns a pointer to a copy of *value, as a table would return it after storing it. The copy shares no
-// memory with the original, and lacks the fields that are not stored.
+// StoredCopy encodes and decodes *value, as storing it in a typed.Map and reading it back would. It returns a pointer
+// to the resulting deep copy, in which the fields that are not encoded are zero.
 func StoredCopy(value any) (any, error) {
 	t := valueTypeOf(value)
 	b, err := t.Append(nil, value)

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// maxDepth limits the nesting depth of an argument or a result. maxLastingDepth is the limit for a state, and is higher
-// because many commands may each add to its depth. The decoder accepts twice maxLastingDepth.
+// maxDepth limits how deeply a command's argument or result may be nested. maxLastingDepth is the limit for the state
+// machine's state. It is higher because the state can grow deeper with every command. The decoder accepts twice that
+// depth.
 const maxDepth, maxLastingDepth = 500, 10_000
 
 func tooDeep(levels int) error {
@@ -52,13 +53,14 @@ type writer struct {
 	// draft is set while the writer builds a [Draft], which defers the expensive parts of an encoding. If it is nil,
 	// the writer encodes everything at once.
 	draft *Draft
-	// out and skipTables are set only while the writer streams out the final encoding of a [Draft].
-	out        func([]byte) error // receives each chunk of b
-	skipTables bool               // write tables without their entries
+	// out is set only while the writer streams a [Draft] to its destination. Otherwise all output accumulates in w.b.
+	out func([]byte) error // receives each chunk of b
+	// skipTables makes the writer encode every typed.Map as empty. [Draft.Check] uses it to save memory.
+	skipTables bool
 }
 
-// The type codes of MessagePack, which are the first byte of a value. If a name includes a size, as codeBytes8 does,
-// the next higher numbers are the codes for the wider sizes.
+// These are MessagePack's type codes, which form the first byte of each value. Only the narrowest variant of a type is
+// listed, and the wider ones follow it: for example, codeUint8+1 is the code for uint16.
 const (
 	codeMap     = 0x80 // the low bits hold the length
 	codeList    = 0x90 // the low bits hold the length
@@ -268,7 +270,8 @@ func (w *writer) sized(code8 byte, n uint64) {
 	}
 }
 
-// count writes the header of a list or map with n elements. MessagePack has no 8-bit length for these.
+// count writes the header of a list or map with n elements. The first two arguments are the MessagePack type codes for
+// a 4-bit and a 16-bit length. Lists and maps have no 8-bit variant.
 func (w *writer) count(short, code16 byte, n int) {
 	switch {
 	case n <= 15:

@@ -5,13 +5,13 @@ import (
 	"reflect"
 )
 
-// A command's result may be decoded by a different release of the application than the one that encoded it. The reader
-// drops fields that it doesn't know. But if a field was renamed, the reader would return a plausible zero. To detect
-// that, results include their zero fields, so a missing field means that the writer doesn't have it.
+// This file detects renamed fields in a command's result, which may be encoded and decoded by different releases of the
+// application. The decoder ignores unknown fields, so a renamed field would silently be left zero. To detect that,
+// results are encoded with their zero fields included. If a field is missing, the encoder's struct must have lacked it.
 
-// WriteZeros enables the detection of renamed fields. [Type.Append] then also writes zero fields, unless their whole
-// struct is zero. [Type.DecodeKnown] assumes a rename, and fails, if a struct has both an unknown field and a missing
-// field.
+// WriteZeros makes [Type.Append] write zero-valued fields too, unless their whole struct is zero. That lets
+// [Type.DecodeKnown] detect a renamed field: it fails if an encoded struct has an unknown field and also lacks an
+// expected one.
 func (t *Type) WriteZeros() { t.zeros = true }
 
 // writtenIfZero reports whether [Type.WriteZeros] causes the field f to be encoded even when it is zero. It is false

@@ -5,13 +5,17 @@ import (
 	"time"
 )
 
-// A time.Time that is wrapped in another type is stored with its UTC offset, and is decoded into a fixed zone with that
-// offset. Release 6 of this library used the machine's local zone if the offset matched, so AddDate followed the
-// machine's daylight saving time. This file reproduces that behavior for groups that still have such members.
+// This file keeps time zones consistent with members that still run release 6 of this library. It concerns types that
+// wrap a time.Time, which are stored with their UTC offset. The current release decodes them into a fixed zone. Release
+// 6 uses the machine's local zone if the offset matches, so AddDate can give different results around daylight saving
+// changes.
 
-// SetLocalTimes sets the time zone of every value in *v whose type wraps a time.Time. If local is true, times whose UTC
-// offset matches the local zone get that zone, as release 6 of this library decodes them. If local is false, times in
-// the local zone get a fixed offset. Values in a typed.Map are skipped, because release 6 has no such type.
+// SetLocalTimes adjusts the zone of every value in *v whose type wraps a time.Time, for compatibility with release 6 of
+// this library.
+//
+// With local=true, it imitates that release: a time whose UTC offset matches the machine's zone is moved into that
+// zone. With local=false, such times get a fixed offset again. Values in a typed.Map are skipped, because release 6 has
+// no typed.Map.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())
