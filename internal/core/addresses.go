@@ -39,8 +39,9 @@ func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	}
 }
 
-// answerAt replies to an untrusted peer, both at its known address and at the address in m. The address in m is not
-// stored, because a real member of this group may have the same ID.
+// answerAt replies to a peer that may belong to another group. It sends the reply both to the address known for the
+// sender's ID and to the address given in m. It does not store the latter, because that could overwrite the address of
+// a real member with the same ID.
 func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 	named := ""
 	switch b := m.Body.(type) {
@@ -97,8 +98,8 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	return "", false
 }
 
-// rememberAddr stores the address that a message's sender gave for itself. Unless the sender's log is current, that
-// address may be out of date.
+// rememberAddr stores the address that a message's sender gave for itself. The parameter current says that the sender's
+// log is at least as new as this member's. Only then does the address override the one in the configuration.
 func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
 	var index raft.Index
 	if current {
@@ -117,7 +118,8 @@ func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 // need not be in this member's configuration, which may be out of date.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 	if c.revision() == envelope.Revision0 {
-		// This member emulates the oldest protocol revision, whose releases decode a Locate as an AskMembers message.
+		// This member is set to behave like an old release (protocol revision 0). Those releases have no Locate
+		// message, and misread it as a request for the configuration, so do the same.
 		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr})
 		return
 	}
@@ -156,13 +158,14 @@ func (c *Core) relocate(id raft.PeerID, addr string) {
 	c.addresses.Relocate(id, addr, known, listed.Addr)
 }
 
-// searchRoutes returns the routes on which a peer may answer, if there is a choice.
+// searchRoutes returns the address pairs to try for an unreachable peer: each possible address of the peer, combined
+// with each possible reply address of this member. It returns nil if there is only one pair.
 func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 	choices := func(id raft.PeerID) []string {
 		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
-		// The caller tries all these addresses. If the peer answers at several, the latest answer wins.
+		// List the addresses at which the member may be running. All are tried, and the last one to answer is used.
 		return c.addresses.Choices(id, given.Addr, inUse, known)
 	}
 	return addresses.Routes(choices(id), choices(c.o.ID))
@@ -191,9 +194,9 @@ func (c *Core) lookFor(id raft.PeerID) {
 	}
 }
 
-// noteLeaderAddr stores the address from a leader's heartbeat. A leader includes its address when it gets no replies.
-// If this member has been sending its replies to another address, they may be going to a copy of the leader, so it
-// tries all of the leader's addresses again.
+// noteLeaderAddr stores the address that a leader puts in its heartbeats when it gets no replies. If this member has
+// been replying to a different address, a clone of the leader may be running there. In that case it probes all known
+// addresses of the leader again.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
 	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
@@ -220,9 +223,9 @@ func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) 
 	return addr, false
 }
 
-// moveRoutes returns the routes with which the leader tests the address that a peer will have after ch. The first route
-// has the leader's current address as its reply address. If ch moves the leader too, a second route has the leader's
-// new address.
+// moveRoutes returns the (destination, reply address) pairs with which the leader tests that a peer will be reachable
+// after the membership change ch. The first pair uses the leader's current address for the reply. If ch changes the
+// leader's address, a second pair uses the new one.
 func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	there, _ := c.newAddress(ch, id)
 	now, _ := c.Address(c.o.ID)
@@ -244,9 +247,11 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresse
 	}
 }
 
-// confirmOldMove records that a peer of an old release (protocol revision 0) has answered the test of a new address.
-// Such a peer ignores the requested reply address, so its answer can't prove that the leader's own new address works.
-// The leader's new address is therefore accepted only if it equals Options.Addr.
+// confirmOldMove records that a peer of an old release (protocol revision 0) is reachable at the address that a pending
+// membership change gives it.
+//
+// If the change also gives the leader a new address, the peer can't confirm that one, because old releases can't be
+// told where to reply. The leader then trusts its new address only if it was started with it (Options.Addr).
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)
@@ -256,8 +261,9 @@ func (c *Core) confirmOldMove(from raft.PeerID) {
 	}
 }
 
-// awaitAddresses reports whether a quorum answers at the addresses that a change would introduce. New addresses take
-// effect at once, for the old voters too. It returns an error if no quorum has answered for too long.
+// awaitAddresses reports whether a quorum would still be reachable after ch has changed the members' addresses. It
+// checks both the old and the new set of voters, because the addresses take effect as soon as the change is appended.
+// It returns an error if no quorum has answered for too long.
 func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.addresses

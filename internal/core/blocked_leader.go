@@ -24,13 +24,15 @@ import (
 // reports no progress. A user's transport need not report any.
 const unobservedLink = 1 << 20
 
-// blockage records whether this member lost its last leadership because it was blocked.
+// blockage records whether this member was blocked (able to send heartbeats, but not to make progress) when it last
+// stopped being the leader.
 type blockage struct {
-	// lost is set if this member was blocked when its last leadership ended.
+	// lost is set if this member was unable to make progress when it last stopped being the leader.
 	lost bool
 	// commit is the commit index at the end of this member's last leadership.
 	commit raft.Index
-	// patience lengthens the time without progress after which this member counts as blocked.
+	// patience is an exponential backoff for how long this member, as leader, may make no progress before it asks to be
+	// replaced.
 	patience backoff
 }
 
@@ -75,8 +77,8 @@ func (c *Core) commitAwaits(p *follower) bool {
 	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
 }
 
-// advances reports whether a peer makes progress with the log, or may be receiving a large message
-// whose progress the transport does not report.
+// advances reports whether replication to a peer makes progress. If the transport does not report the partial delivery
+// of messages, advances assumes progress for as long as the bytes in flight could take on a slow link.
 func (c *Core) advances(p *follower, patience time.Duration) bool {
 	_, bytes := p.Inflight()
 	credit := time.Duration(bytes) * time.Second / unobservedLink
@@ -95,15 +97,16 @@ func (c *Core) Delivering(now time.Duration, to raft.PeerID) {
 
 func (c *Core) blocked() bool { return c.blockedBy() != nil }
 
-// rememberBlockage records, when this member's leadership ends, whether it was blocked.
+// rememberBlockage is called when this member stops being the leader. It records whether the member was blocked, that
+// is, unable to make progress.
 func (c *Core) rememberBlockage(blocked bool) {
 	c.blockage.lost, c.blockage.commit = blocked, c.box.Commit()
 	c.leaderless.wasBlocked = blocked
 }
 
-// adjustPatience is called when this member becomes the leader. If it was blocked when its last leadership ended, and
-// nothing was committed since, it now waits twice as long before it counts as blocked. Members that all have the same
-// problem must not depose each other forever.
+// adjustPatience sets how long this new leader may make no progress before it asks to be replaced. The timeout doubles
+// if its previous leadership ended for lack of progress, and nothing was committed since. Otherwise members that all
+// have the same problem would depose each other forever.
 func (c *Core) adjustPatience() {
 	b := &c.blockage
 	if c.likelyBlocked() {
@@ -113,8 +116,8 @@ func (c *Core) adjustPatience() {
 	b.patience = backoff{}
 }
 
-// likelyBlocked reports whether this member was blocked when its last leadership ended, and has
-// seen no progress since.
+// likelyBlocked reports whether this member would probably make no progress as leader. That is assumed if it was stuck
+// when it last led, and the commit index has not advanced since.
 func (c *Core) likelyBlocked() bool {
 	return c.blockage.lost && c.blockage.commit == c.box.Commit()
 }

@@ -29,19 +29,22 @@ const (
 	// install another snapshot. At the limit, the membership change fails. One retry is worthwhile, because it reuses
 	// files from the first snapshot and so may be faster.
 	maxOutruns = 2
-	// largeEntryBytes is the size above which an entry counts as large. It equals the size of a snapshot chunk: if a
-	// smaller entry can't be delivered, a snapshot can't be delivered either.
+	// largeEntryBytes is the entry size above which the leader watches for failed deliveries, so that it can send a
+	// snapshot instead. It equals the size of a snapshot chunk: if a smaller entry can't be delivered, a snapshot would
+	// not help.
 	largeEntryBytes = 1 << 20
-	// maxLargeSends is how often the leader sends a large entry before it assumes that the peer has a lower message
-	// size limit. The leader resends entries only after the peer has reported that it lacks them.
+	// maxLargeSends is how many times a peer may fail to receive a large entry before the leader assumes that the entry
+	// exceeds the peer's message size limit. A slow link does not raise the count, because an entry is resent only
+	// after the peer has reported it missing.
 	maxLargeSends = 4
 )
 
 // catchUp holds a leader's measurements of whether a lagging peer is catching up. It supplements the peer's
 // [replicator.Progress].
 type catchUp struct {
-	// probeBase is added to the peer's probe numbers, which restart at 1 with every new Progress. Otherwise a late
-	// reply from before the peer was re-added could be mistaken for the reply to a new probe.
+	// probeBase is added to the sequence numbers of the AppendEntries that probe for the peer's match index. Those
+	// numbers restart at 1 when a peer is removed and added again. Without the offset, a late reply to an old probe
+	// could be mistaken for the reply to a new one.
 	probeBase uint32
 
 	// roundEnd is the index that ends the current catch-up round.
@@ -68,13 +71,15 @@ type catchUp struct {
 	awaitsSave bool
 	// snapshotBytes is the size of the last snapshot that the peer was told to install.
 	snapshotBytes int64
-	// outruns counts how often compaction has overtaken the peer since it last caught up.
+	// outruns counts how often the leader has compacted entries that the peer still needed, since the peer last caught
+	// up.
 	outruns int
 
 	large largeEntry
 }
 
-// largeEntry is the first large entry that a peer lacks. It is zero if there is none.
+// largeEntry tracks the attempts to send a peer an entry that may be too large for a message. Only the first such entry
+// is tracked. The zero value means that there is none.
 type largeEntry struct {
 	index raft.Index
 	bytes int
@@ -127,7 +132,8 @@ func (c *Core) keepsPace(k *catchUp) bool {
 	return k.fast && c.now-k.roundBegan <= c.o.ElectionTimeout
 }
 
-// stuck reports whether a peer has made no progress for times.catchUp, and nobody is working on its snapshot.
+// stuck reports whether replication to a peer has made no progress for the catch-up timeout. Work on a snapshot for the
+// peer, on either side, counts as progress.
 func (c *Core) stuck(p *follower) bool {
 	return p.Stuck(c.now, c.times.catchUp) && c.now-p.catchUp.workedAt >= c.times.catchUp
 }
@@ -165,8 +171,8 @@ func (c *Core) undeliverable(e *largeEntry) bool {
 	return !c.fitsMessage(e.bytes) || e.sends >= maxLargeSends && c.now-e.since >= c.times.largeEntry
 }
 
-// bypassLarge uses a snapshot to get a peer past its next entry, if that entry is undeliverable. It returns true if
-// no entries should be sent now.
+// bypassLarge sends a peer a snapshot instead of its next entry, if that entry is too large to deliver. It returns true
+// if no entries should be sent now.
 func (c *Core) bypassLarge(p *follower) bool {
 	k := &p.catchUp
 	switch {
@@ -234,7 +240,8 @@ func (c *Core) catchUpBlocker(p *follower) Hindrance {
 	return ""
 }
 
-// describeCatchUp says how far a peer has got, and what is known of the reason.
+// describeCatchUp returns text for an error message: how much of the log or snapshot a lagging peer has, and why it
+// lags, if that is known.
 func (c *Core) describeCatchUp(peer raft.Peer) string {
 	p := c.peer(peer.ID)
 	how := fmt.Sprintf("has %d of %d entries", p.Match, c.box.Commit())

@@ -11,12 +11,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Compatibility lets a member work with members of earlier releases and of other Raft libraries,
-// and with data that another library may take back.
+// This file lets a member work with earlier releases and with other Raft libraries, so that a group can be upgraded or
+// migrated one member at a time. It also supports keeping the data readable by another library, so that a migration can
+// be reversed.
 //
-// Without it a group could not be upgraded or migrated one member at a time.
-//
-// It changes no decision of the paper. It turns extensions off where another member would not
+// It changes no rule of the Raft paper. It only turns off this library's extensions where another member would not
 // understand them.
 
 // Earlier releases. Every message states the protocol revision that its sender understands, and a new format is sent
@@ -32,10 +31,11 @@ type peerRevision struct {
 	recovered raft.Term
 }
 
-// revision returns the newest revision that this member understands.
+// revision returns the newest version of the wire protocol that this member understands.
 func (c *Core) revision() envelope.Revision { return c.o.Revision }
 
-// peerRevision returns the revision that a peer has recently reported, or nil.
+// peerRevision returns the record of which wire protocol version a peer understands, or nil if the peer has sent
+// nothing recently.
 func (c *Core) peerRevision(id raft.PeerID) *peerRevision {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id && !c.expired(*s) {
@@ -79,13 +79,14 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 // noteRevision records the protocol revision that the sender of m understands.
 func (c *Core) noteRevision(m *raft.Message) {
 	if c.revision() == envelope.Revision0 {
-		m.Envelope = envelope.Envelope{} // behave like a revision 0 release, which ignores the envelope
+		// This member is set to behave like an old release (protocol revision 0), which can't read the envelope.
+		m.Envelope = envelope.Envelope{}
 	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
 		if m.Envelope.Revision == envelope.Revision0 {
-			// Record nothing. When these message types are encoded in protocol revision 0, they don't say whether the
-			// sender also understands a later revision.
+			// Keep the recorded protocol revision of the sender. A Propose, ProposeReply or Relay in the oldest format
+			// does not say which revisions its sender understands.
 			return
 		}
 	}
@@ -122,8 +123,8 @@ func addressID(conf *raft.Configuration) raft.PeerID {
 	return ""
 }
 
-// checkIDs returns an error if a change adds the group's first ID that looks like an address, and some member may be
-// too old to decode such an ID.
+// checkIDs rejects a membership change that adds a member ID containing ':', '[' or ']' while some member may run an
+// old release, which can't decode such IDs. It skips the check if the group already has such an ID.
 func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	id := addressID(to)
 	if id == "" || addressID(from) != "" {
@@ -155,7 +156,8 @@ func (c *Core) checkIDs(from, to *raft.Configuration) error {
 //
 // Other features need no special case: the transport drops the messages and fields that the protocol lacks.
 
-// errForeign is for entries that members of another library can't read.
+// errForeign rejects client sessions and backups in a group with members of another Raft library, which can't read
+// their entries.
 var errForeign = fmt.Errorf("%w: in a group with members of another library the log has neither "+
 	"sessions nor backups", raft.ErrNotAllowed)
 
@@ -192,11 +194,11 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 // library would drop or misread:
 //
 //   - There are no client sessions.
-//   - Voters change one at a time. The other library reads a joint configuration as its new voters,
-//     which is then a single-server change (thesis §4.1).
+//   - Voters change one at a time. The other library sees only the new voters of a joint configuration, so each change
+//     must be a valid single-server change (thesis §4.1).
 //   - A data directory never gets a new ID (incarnation), even if it has lost entries.
-//   - A member follows any elected leader, as in the Raft paper, even one that its configuration lacks. There is no
-//     startup peer list with which an operator could confirm such a leader.
+//   - A member follows any elected leader, as in the Raft paper. The check in unknown_peers.go is off, because it may
+//     need a peer list from the operator, and these members start without one.
 
 var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
 	"library, which has only plain commands; to give up the way back to it, found a group from a "+
@@ -204,8 +206,9 @@ var errPortable = fmt.Errorf("%w: this group keeps its data in the format of ano
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
 
-// foundsPortable reports whether the group is stored in another library's format, and the log has only its initial
-// configuration. [Core.founded] is already true for that configuration, although the group has had no leader.
+// foundsPortable reports whether the group is stored in another Raft library's format, and has yet to elect its first
+// leader. It checks the length of the log, because the usual test, [Core.founded], is true for such a group from the
+// start.
 func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
 
 // checkPortable rejects a change of more than one voter if the group is stored in another Raft library's format. That

@@ -8,30 +8,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file lets a member start although its newest snapshot is damaged, and the log no longer has the entries to
-// rebuild the state. The member asks the leader for a snapshot.
+// This file lets a member start although it can't rebuild its state machine, because its newest snapshot is damaged and
+// the log is already compacted. Otherwise one bad file would cost the group a voter.
 //
-// Without this, one bad file would cost the group a voter, with its votes and its log.
+// The member asks the leader for a snapshot. Until that is installed, it applies nothing. It does not campaign either,
+// because as a leader it could serve neither reads nor snapshots. The exception is when its log is the longest, so that
+// no other voter can win. It then leads just long enough to bring another voter up to date, and accepts no commands
+// (interim_leader.go).
 //
-// It changes two decisions of the paper: until the member has installed a snapshot, it applies nothing and does not
-// lead. As a leader it could serve neither reads nor snapshots. The exception is when no other voter can win, because
-// this member's log is the longest. It then leads without accepting commands, brings another voter up to date, and
-// transfers leadership (interim_leader.go).
-//
-// The member still votes and acknowledges entries, because neither depends on the state machine. Its term and vote are
-// intact. Each entry that it acknowledged is either in its log, or was compacted and so is committed. It therefore
-// refuses the same candidates as before (§5.4.1), and no quorum loses an entry. This also holds if it crashed between
-// receiving the snapshot and resetting its log, because it had then acknowledged nothing after the snapshot.
+// The member still votes and acknowledges entries. That is safe, because its term and vote are intact, and each entry
+// that it acknowledged is either in its log, or compacted and therefore committed. So it refuses the same candidates as
+// before (§5.4.1). A crash between receiving a snapshot and resetting the log is safe too, because the member has then
+// acknowledged no entry after the snapshot.
 
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
 func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
 
-// suppliesState reports whether a snapshot up to i has the state that this member lacks.
+// suppliesState reports whether this member has lost its state machine's state, and could rebuild it from a snapshot at
+// index i plus the entries in its log.
 func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
 
-// start returns the metadata of the snapshot from which the log continues at startup. Normally that is the newest
-// undamaged snapshot, which the caller passes in. If the log was compacted beyond that snapshot, start returns the last
-// entry and configuration of the damaged snapshot, as far as they are known.
+// start returns the snapshot metadata (last entry and configuration) with which to initialize the log at startup.
+// Normally it returns usable, the newest undamaged snapshot. If the log was already compacted beyond that snapshot, it
+// returns as much as is known of the newer, damaged snapshot.
 func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
 	if s.Base.Index <= usable.Last.Index {
 		return usable
@@ -68,9 +67,9 @@ func (c *Core) askForState() {
 	}
 }
 
-// offerSnapshot answers a follower that has the log, but lacks the state up to index i. If the newest snapshot does
-// not cover i, this member takes another, and the follower asks again. Such snapshots are rate-limited, so that a
-// faulty peer can't cause them constantly.
+// offerSnapshot answers a follower whose own snapshot is damaged, and that needs a replacement covering index i. If the
+// leader's newest snapshot is too old, the leader takes a new one, and the follower asks again. These snapshots are
+// rate-limited, so that a faulty peer can't cause them constantly.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	switch i = max(i, c.firstToOffer()); {
 	case c.o.Witness:
@@ -88,17 +87,16 @@ func (c *Core) saveAgain() {
 	}
 }
 
-// A damaged snapshot can also cost a member its configuration, because a compacted configuration is stored only in
-// snapshot manifests. The member is then left with an older configuration, or none. An older one still identifies the
-// group, and names peers to ask. But the member must not count votes with it: a majority of the former voters may be a
-// minority of the present ones (§6).
+// A member whose snapshot is damaged may also lose its configuration, because after compaction only the snapshot stores
+// it. The member is left with an older configuration, or none. It can use an older one to find its peers, but not to
+// count votes: a majority of the former voters may be a minority of the present ones (§6).
 //
-// So the member does not campaign until it learns the configuration again: from a later entry, from the leader's
-// snapshot, or from a voter whose last entry is in this member's log. Without a leader only such a voter can help, and
-// that is enough. This member would lead only to bring another voter up to date, and a voter that is even further
-// behind would need a snapshot, which this member can't send.
+// So the member does not campaign until it gets the configuration back: from a later entry, from the leader's snapshot,
+// or from a voter whose last entry is in this member's log. If all other voters are further behind, campaigning would
+// be useless anyway. They would need a snapshot, which this member can't send.
 
-// losesConfiguration reports whether no snapshot records the configuration at the base of the log.
+// losesConfiguration reports whether the log was compacted beyond every snapshot with readable metadata. A compacted
+// configuration entry may then be lost.
 func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
 	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
 }
@@ -109,17 +107,17 @@ func (c *Core) knowsConfiguration() bool {
 	return !c.baseLost || !c.lacksState() || c.configuration().Index >= c.tail.First()
 }
 
-// askForConfiguration asks a candidate whose log is shorter for the configuration that this member
-// has lost.
+// askForConfiguration asks a candidate for its configuration, if this member has lost its own along with a damaged
+// snapshot. The candidate's log is shorter than this member's.
 func (c *Core) askForConfiguration(candidate raft.PeerID) {
 	if !c.knowsConfiguration() {
 		c.send(candidate, &message.AskMembers{Addr: c.o.Addr})
 	}
 }
 
-// learnConfiguration restores this member's lost configuration from a peer's, and reports whether it did. The peer's
-// last entry must be in this member's log, or be the base of that log. Then the two logs match up to that entry
-// (§5.3), and this member's log has no later configuration.
+// learnConfiguration adopts a peer's configuration in place of one that was lost with a damaged snapshot, and reports
+// whether it did. The peer's last entry must be in this member's log, or directly precede it. By Log Matching (§5.3),
+// the peer's configuration is then the one that was lost.
 func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
 	term, ok := c.tail.TermAt(b.Last.Index)
 	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||

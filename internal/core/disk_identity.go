@@ -135,9 +135,9 @@ func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.Written
 
 // The functions below run on the leader, and record each voter's incarnation (data directory ID) in the configuration.
 
-// noteReply records that a follower has replied with the given incarnation (data directory ID). If the follower now has
-// another data directory, the leader resets its replication progress. The leader still remembers which directory was
-// found to have lost entries, because an operator may restore that copy again.
+// noteReply records that a follower has replied with the given incarnation (data directory ID). If the directory has
+// changed, the leader resets the follower's replication progress. It keeps p.Forgetful, the ID of a directory known to
+// have lost entries, in case an operator restores that directory.
 func (c *Core) noteReply(p *follower, incarnation uint64) {
 	if message.Succeeds(incarnation, p.Forgetful) {
 		p.Forgetful = incarnation
@@ -151,9 +151,10 @@ func (c *Core) noteReply(p *follower, incarnation uint64) {
 	p.MarkActive(c.now)
 }
 
-// answering returns the record of the follower that has sent a reply. It returns nil if the sender is unknown, or if
-// the reply names an unexpected incarnation (data directory ID), because it may then be a late reply from before the
-// disk was replaced. Heartbeat replies bypass this check: the newest of them tells the leader which ID to expect.
+// answering returns the leader's record of the follower that sent a reply, or nil if the reply must be ignored. A reply
+// is ignored if its sender is unknown, or if it has an unexpected incarnation (data directory ID), and so may predate a
+// disk replacement. The expected ID comes from the follower's newest heartbeat reply, so heartbeat replies skip this
+// check.
 func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	p := c.peer(from)
 	switch {
@@ -176,13 +177,15 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	if id == c.o.ID {
 		switch {
 		case listed != 0 && !sameDataDir(c.incarnation(), listed):
-			// The current configuration records another data directory for this leader, so remove that record first.
-			// The leader was electable only under the previous configuration.
+			// The configuration has an outdated data directory ID for this leader, which was elected under the previous
+			// configuration. Return 0 to clear the ID, because an ID must be cleared in one configuration before the
+			// next may set a new one.
 			return 0
 		case !c.incarnationDurable():
 			return listed
 		}
-		// The leader can record its own data directory without catching up, because it has all committed entries.
+		// Return the leader's own data directory ID. A follower must catch up before its ID is recorded, but the leader
+		// already has all committed entries.
 		return c.incarnation()
 	}
 	p := c.peer(id)
@@ -190,13 +193,14 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	case p == nil || p.Incarnation == 0 || p.Incarnation == listed:
 		return listed
 	case !conf.IsVoter(id):
-		// The peer is becoming a voter and has already caught up, so record its data directory at once.
+		// The peer is being promoted to voter, and has already caught up. Put its data directory ID in the
+		// configuration now, so that its vote counts at once.
 		return p.Incarnation
 	case message.Succeeds(p.Incarnation, listed):
 		return p.Incarnation
 	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
-		// Keep the recorded data directory ID until the peer has replied with its new ID for an election timeout. The
-		// new ID may come from a late message, or from a second process with the same peer ID.
+		// The peer's data directory ID has only just changed. Keep the recorded ID for an election timeout, because the
+		// new one may come from a delayed message, or from a second process with the same peer ID.
 		return listed
 	case listed == 0 && c.caughtUp(p):
 		return p.Incarnation
@@ -230,12 +234,12 @@ func checkRelisted(before, next *raft.Configuration) {
 	}
 }
 
-// waiveRenewal handles a follower that has lost acknowledged entries. Normally its vote counts again only after the
-// group has committed a new incarnation (data directory ID) for it. If there is no quorum without the follower, that
-// commit is impossible, so the follower catches up under its old ID instead. This is safe, because every quorum still
-// includes a voter that has lost nothing.
+// waiveRenewal lets a follower that has lost acknowledged entries catch up under its old incarnation (data directory
+// ID). Normally the group must first commit a new ID for such a follower. There are two exceptions.
 //
-// Groups that must stay compatible with another Raft library always keep the old ID.
+// If there is no quorum without the follower, the new ID could never be committed. Keeping the old ID is safe, because
+// every quorum still includes a voter that has lost nothing. And a group that must stay compatible with another Raft
+// library never changes IDs.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
 	fixed := c.o.Foreign || c.portable()
@@ -252,10 +256,10 @@ func (c *Core) waiveRenewal(p *follower) {
 //     one. The original no longer receives the log, so it keeps the old ID.
 //  3. The leader records the new ID, and drops the mark. The original's vote no longer counts.
 //
-// The derived ID, called a successor, is accepted wherever the old ID is recorded ([raft.Configuration.Counts]). So the
-// member keeps its vote throughout, whichever member fails in between. It has lost no data, so step 3 can replace the
-// ID in one configuration, whereas a replaced disk takes two. Step 3 waits while the member is down or is still a
-// learner.
+// The derived ID is called a successor. It is accepted in place of the old ID ([raft.Configuration.Counts]), so the
+// member keeps its vote throughout, even if another member fails in between. Step 3 replaces the ID directly, without
+// clearing it first, which is safe because the member has lost no data. That step waits while the member is down or is
+// a learner.
 
 // noteMoves lists in next.Moved the members whose address changes. A member stays in the list until it has taken a new
 // incarnation (data directory ID), which distinguishes it from a copy that may still run at the old address.
@@ -274,17 +278,17 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 	}
 }
 
-// countsNoSuccessors reports whether p is known to run a release that predates the handling of moves. A member that
-// moves to another address takes a new data directory ID, to differ from any copy that it left behind. Such a release
-// would mistake the new ID for a replaced disk.
+// countsNoSuccessors reports whether p is known to run a release that is too old to recognize successor IDs. A
+// successor is the data directory ID that a member takes after an address change, to distinguish itself from a copy
+// left at the old address. An old release would mistake it for a replaced disk.
 func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove gives this member a new incarnation (data directory ID) once its change of address is committed, to
-// distinguish it from a copy that may still run at the old address. The new ID is derived from the one in the
-// configuration, so the member keeps its vote. It is never derived twice in a row, because the configuration would not
-// recognize the result.
+// renewAfterMove gives this member a new incarnation (data directory ID) once its change of address is committed. That
+// distinguishes it from a copy that may still run at the old address. The member keeps its vote, because peers accept
+// an ID that is derived directly from the one in the configuration. For the same reason, it derives no further ID until
+// the new one is recorded.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&

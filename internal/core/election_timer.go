@@ -56,23 +56,24 @@ func (k *candidacy) wantedByLeader() bool {
 // leaderless records the events since this member last received a heartbeat or was the leader. A time is 0 until its
 // event happens.
 type leaderless struct {
-	// dueAt is when the first election was due.
+	// dueAt is when this member's election timeout first expired without a leader. The extra delay of a low-priority
+	// voter counts from this time.
 	dueAt time.Duration
 	// refusedAt is when this member, which may not lead itself, first refused a candidate with a shorter log.
 	refusedAt time.Duration
-	// wasBlocked is set if this member was blocked when its own leadership ended.
+	// wasBlocked is set if this member was the last leader, and was unable to make progress when it stepped down.
 	wasBlocked bool
-	// steppedAside is set if this member stepped down because only another member has the entries or the snapshot
-	// that a voter needs; see witness.go.
+	// steppedAside is set if this member stepped down as leader because it lacks the entries or the snapshot that a
+	// lagging voter needs; see witness.go.
 	steppedAside bool
-	// removed is set if a voter has reported that this member was removed.
+	// removed is set if a voter has told this member that it is no longer part of the group.
 	removed bool
 	// recovery is the last report from a voter that the group went through a forced recovery; see forced_recovery.go.
 	recovery recoveryNews
 
 	rivals
-	// grants records when other voters granted this member pre-votes without campaigning themselves; see
-	// interim_leader.go.
+	// grants records how long other voters have been granting this member pre-votes without campaigning themselves. If
+	// that goes on, this member campaigns despite its priority NeverLeader; see interim_leader.go.
 	grants grants
 }
 
@@ -94,8 +95,8 @@ func (c *Core) tickElection() {
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
 	case c.candidacy.reason != leaderBlocked: // if the leader is blocked, this member is already requesting pre-votes
-		// Wait an extra times.slot, so that the other followers have time to suspect the leader too. Until they do,
-		// they refuse pre-votes.
+		// Schedule the pre-vote requests with a short extra delay (times.slot). The other followers refuse pre-votes
+		// until they too suspect that the leader has failed.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
 	}
 	if c.now >= c.candidacy.at {
@@ -115,7 +116,8 @@ func (c *Core) candidacyDue() {
 		ask = c.tryBecomePreCandidate()
 	case k.reason == leaderBlocked:
 		f := c.fitness()
-		// A member that is stalled or replaying its log would lead no better than the blocked leader.
+		// Try to replace the stuck leader only if this member would do better. It would not if its own disk or state
+		// machine hangs, or if it is far behind in applying its log.
 		ask = f == fit || f == readOnly
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
@@ -198,9 +200,9 @@ func (c *Core) replanFor(former raft.PeerID) {
 
 // hearLeader restarts the election timer after a message from the leader. entries is true for an AppendEntries.
 //
-// An AppendEntries does not reset the election state in c.leaderless, because it does not prove that the leader is
-// healthy. Only heartbeats say whether the leader is unable to make progress, and they may be getting lost. This member
-// may then be the only voter that can replace the leader.
+// An AppendEntries, unlike a heartbeat, does not clear this member's progress toward an election (c.leaderless). The
+// leader may be stuck and need this member to replace it. It reports that only in heartbeats, which may be getting
+// lost.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
@@ -239,9 +241,9 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 	}
 }
 
-// noteLeaderBlocked records whether a heartbeat says that the leader is blocked. A follower that was itself blocked
-// as leader lets all others try first, so that two such members don't keep deposing each other while a third could
-// serve.
+// noteLeaderBlocked schedules a campaign when a heartbeat says that the leader is blocked (unable to make progress),
+// and cancels it when the leader recovers. A follower that was itself a blocked leader waits longer. Otherwise two such
+// members could keep deposing each other while a healthy one never leads.
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
@@ -260,9 +262,9 @@ func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	}
 }
 
-// onTimeoutNow requests pre-votes because the leader wants this member to take over. The leader knows that this
-// member's log is complete, but not which voters it can reach. With a pre-vote, a transfer that can't succeed costs
-// the group only a short pause. The leader repeats TimeoutNow.
+// onTimeoutNow handles the leader's request that this member take over. The member requests pre-votes instead of
+// campaigning at once, because it may be unable to reach a quorum. A failed transfer then does not depose the leader.
+// The member need not retry, because the leader repeats TimeoutNow.
 func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	if from != c.leader || c.fitness() >= stalled {
 		return
@@ -296,8 +298,8 @@ func (c *Core) askWithin(wait time.Duration) {
 	c.candidacy.at = min(c.candidacy.at, c.now+wait)
 }
 
-// pauseCandidacy keeps this member from winning the current round of pre-votes, and postpones the next round. A
-// pre-candidate keeps its role, because the replies still show which voters are missing or object.
+// pauseCandidacy abandons the current round of pre-votes, and postpones the next round by at least wait. A
+// pre-candidate keeps its role, so that it still records which voters answer and which refuse.
 func (c *Core) pauseCandidacy(wait time.Duration) {
 	c.candidacy.asked, c.candidacy.at = false, max(c.candidacy.at, c.now+wait)
 }

@@ -34,8 +34,8 @@ const (
 //
 //	the suspicion timeout + 3 round trips + 4 times the worst recent lateness of a heartbeat.
 //
-// No detector can tell a pause from a death. But on a busy machine short pauses come before long
-// ones, and each makes the detector more patient, whether or not it caused a false alarm.
+// A paused leader looks the same as a dead one. But on a busy machine short pauses usually precede long ones, so every
+// late heartbeat lengthens the timeout, even if it caused no false alarm.
 type detector struct {
 	suspicionTimeout time.Duration
 	electionTimeout  time.Duration
@@ -47,11 +47,13 @@ type detector struct {
 	pace message.Pace
 
 	state suspicion
-	// hostLive is set while the leader's Host is live, so that silence means nothing; see quiescence.go.
+	// hostLive is set while process-level heartbeats show that the leader's process is alive. A silent leader is then
+	// not suspected; see quiescence.go.
 	hostLive bool
 	// heardAt is when the leader's last message arrived.
 	heardAt time.Duration
-	// suspectAt is when a silent leader becomes suspected. It is never if the silence has a known cause.
+	// suspectAt is when the leader will be suspected unless it sends a message. The timer is off (set to never) while
+	// the silence is expected, for example during a reconnect.
 	suspectAt time.Duration
 	// lostAt is when a silent leader counts as lost.
 	lostAt time.Duration
@@ -94,8 +96,8 @@ func (d *detector) watch(leader raft.PeerID) {
 	d.hostLive = false
 }
 
-// suspend stops the failure detector while the heartbeats between Hosts show that the leader's process is alive. lostAt
-// is the election deadline to use if this member loses its leader anyway.
+// suspend stops the failure detector while process-level heartbeats show that the leader's process is alive. lostAt
+// becomes the election deadline if this member stops following the leader for some other reason.
 func (d *detector) suspend(lostAt time.Duration) {
 	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
@@ -132,8 +134,9 @@ func (d *detector) clearSuspicion(now time.Duration) {
 	}
 }
 
-// recordPeerContact records a message from any peer. A message from the last suspected leader reveals a false alarm,
-// even if that peer no longer leads.
+// recordPeerContact is called for every message from a peer. If the peer is the leader that was last suspected of
+// having died, it was only paused. The detector then records the delay, to tolerate similar pauses in the future. It
+// does so even if the peer no longer leads.
 func (d *detector) recordPeerContact(now time.Duration, from raft.PeerID) {
 	if from == d.lastSuspect {
 		d.lastSuspect = ""
@@ -164,7 +167,7 @@ func (d *detector) deadline() time.Duration {
 	return min(d.suspectAt, d.lostAt)
 }
 
-// tick updates the state, and reports whether it has changed.
+// tick marks a silent leader as suspected or lost once the respective deadline has passed, and reports whether it did.
 func (d *detector) tick(now time.Duration) bool {
 	switch {
 	case now < d.deadline():
@@ -172,7 +175,9 @@ func (d *detector) tick(now time.Duration) bool {
 	case now >= d.lostAt:
 		d.state = lost
 	case now-d.suspectAt > d.pace.Interval/2:
-		d.clearSuspicion(now) // this process was paused itself, so the heartbeats may wait in its socket
+		// This tick is late, so this process was itself paused. Give the leader more time, because its heartbeats may
+		// be waiting unread in the socket.
+		d.clearSuspicion(now)
 		return false
 	default:
 		d.state, d.suspectAt = suspected, never
@@ -198,12 +203,11 @@ func (p *peak) note(now, sample time.Duration) {
 	}
 }
 
-// A follower can judge its leader's silence only if it knows when heartbeats are due. So each heartbeat carries the
-// heartbeat interval, that follower's round-trip time, and how late recent heartbeats were.
+// To detect a dead leader quickly, a follower must know when heartbeats are due. So each heartbeat carries the
+// heartbeat interval, the follower's round-trip time, and how late recent heartbeats were.
 //
-// The leader knows the lateness best, for two reasons. It sees its own timer fire late. And if the previous leader was
-// deposed during a mere pause, only the new leader is sure to hear from it again, and so to learn how long the pause
-// was.
+// The leader supplies the lateness because it sees delays that followers may miss. It sees its own timer fire late. And
+// when a paused former leader resumes, the new leader is sure to hear from it, and so learns how long the pause was.
 
 // pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
@@ -225,7 +229,8 @@ type replies struct {
 	replaying bool
 }
 
-// measureReply records a peer's reply to a round, whose number is the time when it began.
+// measureReply updates a peer's round-trip time from its heartbeat reply. The round number in the reply is the time at
+// which the leader began that heartbeat round.
 func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r := &p.replies
 	// Sample the round trip only from the first reply to a round. A repeated heartbeat was sent after its round began.
@@ -268,8 +273,8 @@ func (c *Core) firstElectionDelay() time.Duration {
 	return c.jitter(c.times.slot)
 }
 
-// electionDelay returns how long this member waits when all voters get a reason to campaign at the same moment: one
-// slot for each better voter. It is never 0.
+// electionDelay returns how long this member waits before it campaigns, so that voters that lose their leader together
+// don't split the vote. It waits one short interval for each voter that ranks higher. The result is never 0.
 func (c *Core) electionDelay() time.Duration {
 	wait := 1 + c.jitter(c.times.slot/4)
 	for _, p := range c.configuration().Voters {
@@ -287,12 +292,14 @@ func (c *Core) allSlots() time.Duration {
 
 func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
-// priorityDelay returns how long a member without a leader waits so that better members campaign first: one election
-// timeout for each priority level above its own.
+// priorityDelay returns how long a leaderless member delays its campaign, so that better members go first. The delay is
+// one election timeout for each priority level above its own.
 //
-// A member that is unfit to lead waits for all levels. So does a former leader that was deposed for making no progress,
-// because it has the longest log and would win again. A witness does not wait if it has refused a candidate with a
-// shorter log, because that candidate can't win until the witness has brought it up to date.
+// A member that could not serve well goes last. So does a former leader that was deposed for making no progress,
+// because it has the longest log and would win again.
+//
+// A witness (a voter without a state machine) has no delay once it has refused a candidate with a shorter log. The
+// witness must lead briefly, to send that candidate the missing entries.
 func (c *Core) priorityDelay() time.Duration {
 	if l := &c.leaderless; c.o.Witness && l.refusedAt != 0 && !l.steppedAside && !l.wasBlocked {
 		return 0
@@ -325,7 +332,8 @@ type rivals struct {
 	// gaveWay counts how often this member has paused its own campaign for another candidate.
 	gaveWay int
 
-	// splitBefore is the first term in which a split vote may be retried early again.
+	// splitBefore limits the quick retries after a split vote to one per term. It is the lowest term in which the next
+	// retry is allowed.
 	splitBefore raft.Term
 	splits      backoff
 }
@@ -333,8 +341,8 @@ type rivals struct {
 // maxGiveWays limits how often a member waits for competing candidates that then fail.
 const maxGiveWays = 3
 
-// meetRival runs after this member has handled another voter's request. It moves its own campaign forward if it is
-// the better candidate, and postpones it otherwise.
+// meetRival adjusts this member's election timer after a competing candidate has requested its vote or pre-vote. This
+// member campaigns sooner if it is the better candidate, and later otherwise.
 func (c *Core) meetRival(r *voteRequest, no objections) {
 	switch {
 	case c.role == Candidate && !r.pre:
@@ -348,16 +356,17 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayPreempt reports whether this member may request pre-votes early because of a competing candidate, which it does
-// once per candidate. It never does in a group with members of another library, which keep to their own timers.
+// mayPreempt reports whether this member may skip the rest of its election timeout, to campaign ahead of the candidate
+// rival. That is allowed only once per rival, and never in a group with members of another Raft library, which would
+// not wait for this member.
 func (c *Core) mayPreempt(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.preempted, rival) &&
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member should campaign before the sender of r: it is about to campaign, has the same
-// last entry, and ranks higher. The result is false if this member has already yielded to a third candidate, with which
-// it would split the vote. A sender with a shorter log is handled by meetRival.
+// goesFirst reports whether this member should withhold its pre-vote from the sender of r, and campaign itself. It
+// should if it was about to campaign, has the same last entry, and ranks higher. It should not if it is already waiting
+// for another candidate, because the two would split the vote.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&

@@ -17,10 +17,10 @@ import (
 // Followers normally learn the commit index from the next AppendEntries. If there is none, the leader sends the index
 // in a separate message:
 //
-//   - An idle follower gets the message once the leader has applied the entries. By then the waiting callers may have
-//     proposed more entries, which makes the message unnecessary.
-//   - Every follower gets it after announceAfter, even if its acknowledgement is still in flight. Waiting for that
-//     would cost a distant member a second round trip.
+//   - A follower with no entries in flight gets the message once the leader has applied the committed entries. The
+//     delay lets clients propose more entries, which would carry the index instead.
+//   - Every follower gets the message after announceAfter at the latest, even if it has not acknowledged the entries
+//     yet. Waiting for the acknowledgement would cost a distant follower a second round trip.
 //   - In a Host, every follower gets it at once if writes are rare. More entries are then unlikely, so waiting would
 //     only cost a timer and two wake-ups.
 
@@ -28,7 +28,8 @@ import (
 // index in a separate message.
 const announceAfter = time.Millisecond
 
-// sparseAfter is the minimum pause between two commits at which writes count as sparse.
+// sparseAfter is the gap between two commits from which a leader considers writes rare. It may then send a new commit
+// index at once, instead of waiting to piggyback it on the next entry.
 const sparseAfter = 20 * announceAfter
 
 // announcement is a commit index that all followers must be sent by a deadline. It is zero if none is pending.
@@ -64,8 +65,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// A peer of protocol revision 0, like a member of another library, must never be sent a commit index above its
-		// match index.
+		// AnnounceOverdue may return a commit index above the peer's match index. Old releases and other Raft libraries
+		// (protocol revision 0) can't handle that, so skip them.
 		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
@@ -75,9 +76,9 @@ func (c *Core) announceCommit() {
 	}
 }
 
-// announceAtOnce sends the commit index to every follower that was already sent the entry at that index, without
-// waiting for its acknowledgement. One message is enough even if it overtakes the entry, because a follower in a Host
-// remembers the index until the entry arrives.
+// announceAtOnce sends the commit index to every follower that was already sent the committed entry, without waiting
+// for its acknowledgement. The message may overtake the entry. It need not be repeated, because these followers run in
+// a Host, and so remember the index until the entry arrives.
 func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
@@ -96,15 +97,15 @@ func (c *Core) announceAtOnce() {
 
 const (
 	quickRound = 500 * time.Microsecond
-	// skipFor is how long a read round waits before it includes the voters that it skipped. It is the extra latency of
-	// one read when a voter that was asked fails.
+	// skipFor is how long the leader waits for a minimal quorum to confirm a read, before it also sends heartbeats to
+	// the remaining voters. So a voter that fails delays one read by this long.
 	skipFor = 2 * quickRound
 )
 
-// bareQuorum lists the voters that a round for reads leaves out, because the last one did not need
-// them.
+// bareQuorum lets a leader confirm reads with heartbeats to a minimal quorum only. It tracks which voters are left out.
 type bareQuorum struct {
-	// needless lists the voters that the last round did not need. It is empty if that round was slow.
+	// needless lists the voters that had not yet replied when a quorum confirmed the last reads. The heartbeats for the
+	// next reads skip them. It is empty if the confirmation was slow.
 	needless []raft.PeerID
 	// skipped lists the voters that were left out of the oldest round in flight.
 	skipped []raft.PeerID
@@ -122,8 +123,8 @@ func (c *Core) noteQuorum(round uint64) {
 	}
 }
 
-// skipVoter reports whether the round being sent leaves out a voter. A voter that waits for a read is never left out,
-// because it needs the heartbeat's commit index.
+// skipVoter reports whether the leader can confirm the waiting reads without sending this voter a heartbeat. A voter
+// that requested one of the reads is never skipped, because it needs the commit index in the heartbeat.
 func (c *Core) skipVoter(id raft.PeerID) bool {
 	r := &c.reads
 	if len(r.inRound) > 0 || !slices.Contains(r.bareQuorum.needless, id) ||
@@ -134,7 +135,8 @@ func (c *Core) skipVoter(id raft.PeerID) bool {
 	return true
 }
 
-// skippedUntil returns when askSkippedVoters is due.
+// skippedUntil returns when the leader stops waiting for a minimal quorum to confirm a read, and sends heartbeats to
+// the voters that it skipped.
 func (c *Core) skippedUntil() time.Duration {
 	if r := &c.reads; len(r.bareQuorum.skipped) > 0 {
 		return time.Duration(r.inRound[0].round) + skipFor
@@ -161,13 +163,14 @@ func (c *Core) askSkippedVoters() {
 // The caller must make a postponed call at the start of the next iteration of the member's event loop, whatever
 // triggers that iteration.
 type Shortcuts struct {
-	// Drained is set if another Take would find nothing before the next deadline.
+	// Drained is set if the core has no more output before its next deadline, so the caller need not call [Core.Take]
+	// again.
 	Drained bool
-	// WrittenWaits is set if [Core.Written] can be postponed, because it would cause no output and move no deadline
-	// forward.
+	// WrittenWaits is set if the caller may delay reporting a finished write with [Core.Written]. The call would
+	// produce no output, and make no timer fire sooner.
 	WrittenWaits bool
-	// AppliedWaits is set if [Core.Applied] can be postponed, because it would cause no output and move no deadline
-	// forward.
+	// AppliedWaits is set if the caller may delay reporting applied entries with [Core.Applied]. The call would produce
+	// no output, and make no timer fire sooner.
 	AppliedWaits bool
 }
 
@@ -175,14 +178,15 @@ type Shortcuts struct {
 // count against the memory that the members of a Host share.
 const maxWaitingBytes = 4 << 10
 
-// TakeWithShortcuts is [Core.Take]. It also returns shortcuts, which hold until the next input.
+// TakeWithShortcuts is like [Core.Take], but also returns which calls to the core the caller may skip or postpone. That
+// result is valid until the core's next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
-	// Require steady replication before Take as well as after it. If a leadership transfer or membership change ends
-	// during Take, the work that was waiting for it may need another Take.
+	// Check for unusual activity before calling Take, not only afterwards. Take may finish a leadership transfer or a
+	// membership change, and the work that this unblocks needs a further call of Take.
 	wasSteady := c.steady()
 	found = c.Take(o)
-	// If Take has started a heartbeat round, the leader's periodic check of the members' metadata may have become due
-	// (reviewDue). That check needs another Take, so the caller must not skip it.
+	// Let the caller skip nothing if more output may follow. For example, a heartbeat round that has just begun may
+	// make the leader's periodic check of member metadata due (reviewDue).
 	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Shortcuts{}
 	}
@@ -191,7 +195,8 @@ func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
 	}
 }
 
-// steady reports whether this member does nothing but replicate.
+// steady reports whether this member is in normal operation: it knows a leader, and no membership change, transfer,
+// snapshot install, catch-up or full disk needs attention.
 func (c *Core) steady() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Index > c.applied || conf.Joint() || c.installing.From != "" ||
@@ -226,9 +231,9 @@ func (c *Core) writtenWaits() bool {
 	return true
 }
 
-// appliedWaits reports whether the call of [Core.Applied] can be postponed. It can't if the leader has yet to announce
-// the commit index, if this follower is about to stop its timers because the group is idle, or if the entries use too
-// much memory.
+// appliedWaits reports whether the caller may delay reporting applied entries with [Core.Applied]. A leader needs the
+// call promptly while it has a new commit index to send. A follower needs it before it stops its timers in an idle
+// group. Any member needs it to release the memory of large entries.
 func (c *Core) appliedWaits() bool {
 	if l := c.leading; l != nil && l.announce.commit != 0 {
 		return false

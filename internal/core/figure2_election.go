@@ -20,9 +20,10 @@ import (
 //	leaderBlocked    a heartbeat says so              in its slot   it is not stalled or replaying
 //	leaderInvites    TimeoutNow arrives               at once       it is not stalled
 //
-// The last column uses the levels of [Core.fitness]. A member without a leader asks every one to two election
-// timeouts, as in the paper, and immediately after it starts. For every reason, the member first waits until its
-// lease promise ends.
+// To "ask" is to request pre-votes, and a "slot" is a short delay that differs for each voter. A member is "stalled" if
+// its disk or state machine hangs, and "replaying" if it is far behind in applying its log ([Core.fitness]). A member
+// without a leader asks immediately after it starts, and then every one to two election timeouts, as in the paper. In
+// all cases it first waits until any lease that it has granted has ended.
 //
 // The best member should ask first (priorities.go). So each voter has a time slot, ordered by priority and then by a
 // fixed tie-break, and a voter that would lead poorly waits longer. If two still ask at once, the worse one stops
@@ -63,13 +64,15 @@ func (c *Core) electable() bool {
 	// A member that has lost its configuration can't tell whether it has a quorum of votes.
 	case !c.knowsConfiguration():
 		return false
-	// This member has lost its disk, and has so far received only the group's outdated initial configuration.
+	// A member that is being rebuilt after a disk loss must not campaign while it has only the group's initial
+	// configuration, which wrongly shows it as the sole voter.
 	case c.foundedElsewhere():
 		return false
 	case c.stateless() && !interim:
 		return false
-	// No other voter may be able to win the group's first election, because this member's log is longer. Only in this
-	// case may a member campaign although its own vote does not count.
+	// This member's longer log may keep every other voter from winning the group's first election. To break the
+	// deadlock it may campaign, even though the configuration does not count its own vote yet. That is allowed in no
+	// other case.
 	case interim && c.blocksFounding():
 		return true
 	}
@@ -126,7 +129,8 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	c.leaderless.removed = false
 	c.setRole(Candidate, "", nil)
 	c.restartElectionTimer()
-	c.ballot, c.previousBallot = c.previousBallot, c.ballot // founding.go needs the pre-votes later
+	// Keep the pre-vote replies. A group's first leader takes the voters' data directory IDs from them.
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot
 	c.ballot.Reset()
 	c.pendingVoteSeq = c.termSeq
 	addr, _ := c.Address(c.o.ID)
@@ -137,16 +141,17 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	})
 }
 
-// challengeLeader campaigns against the leader that this member still follows, after a quorum has granted pre-votes.
-// After a TimeoutNow it also waits for the leader's own pre-vote, which proves that the TimeoutNow is not stale.
+// challengeLeader starts a campaign to replace the current leader, after a quorum has granted pre-votes. In a
+// leadership transfer it also requires the leader's own pre-vote, which proves that the leader has not abandoned the
+// transfer.
 func (c *Core) challengeLeader() {
 	k := c.candidacy
 	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
 	if unconfirmed || c.leaseForbidsVote(c.term()+1, k.released) {
 		return
 	}
-	// Record the blocked leader as the last transfer target, so that leadership is not transferred straight back to
-	// it.
+	// The leader is being replaced because it makes no progress. Treat that like a failed automatic transfer to it, so
+	// that this member backs off before it hands leadership back.
 	if k.reason == leaderBlocked {
 		c.autoTransfer.to, c.autoTransfer.ledAt = c.leader, c.now
 	}
@@ -180,12 +185,13 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
 		c.recordReply(from, b)
 	case !expectsPreVotes || !b.Pre || b.Asked != c.term()+1:
+	// Ignore a voter's claim that this member was removed while this member follows a leader. The claim is stale,
+	// because a leader would not contact a removed member.
 	case b.Removed && c.follows():
-		// Ignore the voter's claim that this member was removed. The claim is stale, because this member follows a
-		// leader, and a leader would not contact a removed member.
 	case b.Removed && c.recoveredWithout() == from:
-		// An operator has excluded this member with a forced recovery. Keep collecting pre-votes: if the excluded
-		// members could elect a leader of their own, this member must stop permanently (forced_recovery.go).
+		// A forced recovery has excluded this member. Keep collecting pre-votes anyway. A quorum of them would show
+		// that the excluded members could form a second group, and this member then stops permanently
+		// (forced_recovery.go).
 		c.leaderless.removed = true
 	case b.Removed:
 		// The voter says that this member was removed from the group. Until a leader contacts it, this member requests
@@ -193,9 +199,9 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.restartElectionTimer()
+	// A member with priority NeverLeader does not count the reply. It requested pre-votes only to find out which voters
+	// are up; see interim_leader.go.
 	case c.isLeaderlessNeverLeader():
-		// Don't count the reply. This member has priority NeverLeader, and requested pre-votes only to find out which
-		// voters are up; see interim_leader.go.
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
@@ -249,8 +255,8 @@ func (c *Core) won() bool {
 
 // The functions below are the voter's side of an election.
 
-// onRequestVote answers a request for a vote or a pre-vote, as figure2_vote.go decides. The candidate decides whether
-// the vote counts, because its configuration may be newer.
+// onRequestVote answers a request for a vote or a pre-vote, by the rules in figure2_vote.go. This member answers even
+// if its own configuration gives it no vote, because the candidate may have a newer configuration.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
 	c.checkUnknownPeer(m)

@@ -30,7 +30,8 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	}
 	if m.Term < c.term() {
 		if reply, ok := m.Body.(*message.RequestVoteReply); ok && reply.Pre {
-			// A voter may answer a pre-vote from an earlier term. reply.Asked identifies the round.
+			// Accept a pre-vote reply despite its lower term, because a pre-vote does not raise the voter's term. Stale
+			// replies are recognized by reply.Asked, the term that was requested.
 			c.onRequestVoteReply(m.From, reply)
 			return
 		}
@@ -149,7 +150,8 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 func (c *Core) Take(o *Output) bool {
 	wasTransferring := c.transferring()
 	c.flush()
-	// If flush has ended a transfer, another Take is needed for the work that the transfer delayed.
+	// If a leadership transfer has just ended, make the caller call Take again, to collect the work that was on hold
+	// during the transfer.
 	resumes := wasTransferring && !c.transferring()
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
@@ -196,9 +198,8 @@ func (c *Core) flush() {
 
 // dispatchCommitted outputs committed entries for applying, up to MaxApplyBytes at a time.
 //
-// It waits until the term in which the entries are known to be committed is durable. Otherwise a snapshot of them
-// could reach the disk before that term does. After a crash this member would be back in an earlier term, and might
-// follow a leader of that term that lacks the entries.
+// It outputs nothing until the current term is on disk. Otherwise a snapshot of the entries could be stored first.
+// After a crash this member would be back in an earlier term, and might follow an old leader that lacks the entries.
 func (c *Core) dispatchCommitted() {
 	commit := c.box.Commit()
 	if c.o.DurableState {
@@ -354,7 +355,8 @@ func (c *Core) releaseMessages() {
 				"a vote that is sent is the one on disk", uint64(p.msg.Term))
 		}
 		if _, ok := p.msg.Body.(*message.RequestVote); ok {
-			// The vote request is sent only now, so give the voters a full election timeout to answer.
+			// The vote request had to wait for a disk write. Restart the timer, so that the voters get a full election
+			// timeout to answer.
 			c.restartElectionTimer()
 		}
 		c.emit(p.msg)

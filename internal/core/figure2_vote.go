@@ -14,8 +14,8 @@ type voteRequest struct {
 
 	// pre is set if the candidate only asks whether it would get a vote in that term (thesis §9.6).
 	pre bool
-	// transfer is set if the candidate's leader wants a successor, because it is transferring leadership or is
-	// blocked.
+	// transfer is set if the candidate says that the current leader has asked to be replaced, either in a leadership
+	// transfer or because it can't make progress.
 	transfer bool
 }
 
@@ -28,8 +28,8 @@ type voteFacts struct {
 
 	// leader is the current term's leader, or empty if it is unknown.
 	leader raft.PeerID
-	// beforeRecovery is the last entry of this member's log, not counting a configuration that ResetPeers has forcibly
-	// appended and that a candidate with a longer log may still overwrite.
+	// beforeRecovery normally equals last. Just after a forced recovery (ResetPeers), it is the entry before the forced
+	// configuration, so that a candidate with a longer log can still get this member's vote.
 	beforeRecovery raft.LogID
 
 	// unknownPeer is set if this member does not accept the candidate as a voter.
@@ -40,7 +40,7 @@ type voteFacts struct {
 	leads bool
 	// successor is the target of this leader's transfer, if any.
 	successor raft.PeerID
-	// leaseForbids is set if this member's lease promise forbids the vote.
+	// leaseForbids is set if this member must not vote, because it has granted a leader a lease that is still running.
 	leaseForbids bool
 	// stalled is set if a write has been in flight for an election timeout.
 	stalled bool
@@ -63,8 +63,8 @@ const (
 	// term's leader (§5.2).
 	votedAlready
 	// logBehind means that the candidate's log is less up to date than this member's, so it may lack a committed entry
-	// (§5.4.1). An uncommitted configuration that ResetPeers has forcibly appended is ignored if the candidate's log is
-	// otherwise longer.
+	// (§5.4.1). Just after a forced recovery, a candidate passes if its log is longer than this member's was before the
+	// recovery.
 	logBehind
 
 	// The remaining reasons to refuse a vote are this library's additions to the paper.
@@ -73,14 +73,15 @@ const (
 	// must then neither lead nor depose the leader. It is accepted once a known voter confirms its membership, or if no
 	// voter disproves it in time; see unknown_peers.go.
 	notAVoter
-	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that leader wants a
-	// successor. The objection ends when the leader is suspected, or says that it is blocked.
+	// leaderIsHeard means that this member has a healthy leader, which a candidate must not disrupt (thesis §4.2.3). It
+	// does not apply if the leader is suspected to have failed, is transferring leadership, or reports that it can't
+	// make progress.
 	leaderIsHeard
 	// leasePromised: the leader serves reads because this member has promised to vote for nobody else. The objection
 	// ends when the lease expires or is released; see lease_reads.go.
 	leasePromised
-	// diskStalled: the vote would not become durable in time, so granting a pre-vote would end the term in vain. The
-	// objection ends when the write finishes.
+	// diskStalled means that a disk write hangs, so this member could not store a real vote in time. It refuses
+	// pre-votes until the write finishes, so that the candidate does not raise the term for nothing.
 	diskStalled
 	// mayHaveLed means that a candidate in a group's first election asks again for a vote that it was already granted
 	// in this term. It may have won with that vote and then lost its log, and must not lead the same term twice.
@@ -107,18 +108,18 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
-		// This is the up-to-date check of §5.4.1. The second condition normally follows from the first. Just after a
-		// forced recovery, it lets a candidate pass whose log is longer than this member's was before the recovery.
+		// Refuse a candidate whose log is less up to date (§5.4.1). beforeRecovery equals v.last except just after a
+		// forced recovery, when it leaves out the entry that the recovery appended.
 	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}
 	return 0
 }
 
-// byExtensions returns the objections that the extensions add.
+// byExtensions returns the reasons to refuse r that this library adds to those of the Raft paper.
 func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
-	// A follower trusts the candidate's claim that the leader wants a successor. The leader itself grants such a
-	// pre-vote only to the target of its transfer.
+	// invited is true if the leader has asked the candidate to take over. A follower takes the candidate's word for
+	// that. The leader itself checks that a pre-vote request comes from the target of its transfer.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)
 	if v.unknownPeer {
 		no |= notAVoter
@@ -150,8 +151,9 @@ func (v *voteFacts) repeats(r *voteRequest) bool {
 
 // ignores reports whether r is dropped without a reply, and without adopting its term.
 func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
-	// A member with a stalled disk ignores a pre-vote of the bootstrap election instead of refusing it. The candidate
-	// would take a refusal to mean that the group already exists.
+	// Ignore a pre-vote request if this member wants to campaign first. Also ignore it if this member's disk hangs
+	// during a group's first election, because the candidate would take a refusal to mean that the group already
+	// exists.
 	if r.pre {
 		return no == goesFirst || no == diskStalled && !v.founded
 	}

@@ -26,16 +26,16 @@ import (
 // their logs would differ unnoticed (Log Matching, §5.3).
 const ResetSkip = 1 << 20
 
-// ResetPeers replaces the membership with voters, without asking any other member. It is for a group that has lost
-// its quorum for good. Committed entries that are not in this member's log are lost, so it should be called on the
-// survivor with the longest log. The other voters must have data, too: a member that was never added has no vote.
+// ResetPeers forcibly replaces the membership with the given voters, without asking any other member. It is for a group
+// that has lost its quorum for good. Committed entries that this member lacks are lost, so call it on the survivor with
+// the longest log. The other voters must have data too, because a member that was never added has no vote.
 //
-// The reset goes through the log, with an entry and a term such as a leader of a later term would
-// have written, so the other survivors follow. The new configuration is durable when one of its
-// members leads. It corresponds to com.alipay.sofa.jraft.core.NodeImpl.resetPeers.
+// ResetPeers raises the term and appends the new configuration, as if a later leader had written it. The other
+// survivors then receive it by normal replication. It is durable once one of the new voters leads.
 //
-// ResetPeers fails with [raft.ErrQuorumAvailable] while a leader is heard, and with [raft.ErrBadConfiguration] unless
-// this member is one of the voters and may lead, because it becomes the leader.
+// ResetPeers fails with [raft.ErrQuorumAvailable] while this member hears from a leader. It fails with
+// [raft.ErrBadConfiguration] unless this member is one of the given voters and is allowed to lead, because it becomes
+// the leader. It corresponds to com.alipay.sofa.jraft.core.NodeImpl.resetPeers.
 func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	c.advance(now)
 	if c.heardLately() {
@@ -80,32 +80,32 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
-	// The next election follows the rules for a new group, because the forced configuration does not yet record the
-	// voters' data directories.
+	// Run the next election like a new group's first election, which waits for all voters. Like an initial
+	// configuration, the forced one lacks the data directory IDs that would reveal a voter that has lost its disk.
 	c.founding = c.newFounding()
 	// Discard the read index for bounded-staleness reads, which may refer to entries that the recovery loses.
 	c.fresh = Fresh{}
 	return nil
 }
 
-// An unnecessary ResetPeers can be undone. The entry that it appends has a later term than all others, so this member
-// would win against any log, and committed entries could be lost. That loss is avoidable if the new voters include a
-// quorum of the former voters.
+// The code below avoids data loss when ResetPeers was not needed, because the new voters include a quorum of the former
+// ones. The entry that ResetPeers appends has the highest term, so this member would win the election even against a
+// voter with more committed entries.
 //
-// In that case the member at first ignores the entry in elections: it requests pre-votes with its previous log, and
-// votes for a candidate with a longer log. That candidate then overwrites the entry. This is safe, because nobody led
-// in the entry's term, so the entry can be committed only together with a later one (§5.4.2).
+// So at first the member leaves that entry out when logs are compared, both as a candidate and as a voter. A voter with
+// a longer log can then win, and overwrite the entry. This is safe, because the entry's term had no leader, so the
+// entry can be committed only together with a later one (§5.4.2).
 //
-// The former voters may be unable to elect anybody, for instance because some have lost their disks. So the member
-// stops ignoring the entry resetPatience election timeouts after it was first refused a pre-vote.
+// That election may fail, for instance because some voters have lost their disks. So the entry counts again
+// resetPatience election timeouts after the member was first refused a pre-vote.
 
 // resetPatience is how many election timeouts a member waits, after a forced recovery, for a voter with a longer log to
 // win an election, which would avoid losing entries. It allows for several elections.
 const resetPatience = 10
 
-// lastBeforeRecovery returns the last entry of the log, for comparing logs in an election. For a limited time it skips
-// uncommitted configurations from ResetPeers that keep a quorum of the former voters. A voter with a longer log can
-// then still win, so that no entries are lost.
+// lastBeforeRecovery returns the entry by which this member's log is compared in an election, normally the last one.
+// For a while after ResetPeers it returns the entry before the forced configuration, provided that a quorum of the
+// former voters remains. A voter with a longer log can then still win, so that no entries are lost.
 func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
@@ -117,8 +117,8 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 		former = c.tail.ConfigurationAt(i)
 	}
 	term, ok := c.tail.TermAt(i)
-	// Tell the import of a backup from a forced recovery: an import raises the term by 1, and a recovery by a large
-	// random amount.
+	// The configuration comes either from an imported backup or from a forced recovery. An import raises the term by
+	// exactly 1, whereas a recovery raises it by a large random amount.
 	imported := last.Term == term+1
 	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
 		return last
@@ -132,10 +132,10 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 //
 //   - The recovered group refuses a peer outside its configuration whose messages lack that term.
 //   - Once the entry is committed, the recovered group reports the recovery to any such peer that leads or campaigns.
-//   - A member that receives the report, and lacks the entry, stops permanently instead of leading. It stores a special
-//     data directory ID that has no vote, so its log stays unchanged even after a restart. The first member to stop has
-//     every entry that the excluded members have committed. A stopped member still grants pre-votes, so that the others
-//     also reach a quorum of pre-votes, and stop.
+//   - A member that receives the report, and lacks the entry, stops permanently when it would otherwise lead. It marks
+//     its data directory, so that its log stays unchanged even after a restart. The first member to stop could have
+//     led, so it has every entry that the excluded members have committed. A stopped member still grants pre-votes, so
+//     that the others also get to the point of leading, and stop.
 //
 // A member acts on such a report only if it comes from a voter, and a quorum of the other voters would let this member
 // lead. That quorum shows that its configuration is current, so a removed member can't stop anybody.
@@ -154,9 +154,9 @@ type recoveryNews struct {
 // givenUp reports whether this member has stopped for good, because a forced recovery excluded it.
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
-// predatesRecovery reports whether a peer may have missed this group's last forced recovery, because its messages don't
-// carry that recovery's term. Older releases never send that term, so such a peer is accepted only if a known voter
-// confirms its membership.
+// predatesRecovery reports whether a peer may have missed this group's last forced recovery. A peer that knows of the
+// recovery includes the recovery's term in its messages. Older releases never do, so they always seem to have missed
+// it, and a known voter must confirm their membership.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
@@ -202,9 +202,11 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	}
 }
 
-// recoveredWithout returns the voter that has recently reported a forced recovery whose entry this member lacks, or "".
-// It looks for the entry in the log instead of checking Configuration.Recovery, because a leader of an older release
-// clears that field.
+// recoveredWithout checks whether this member has missed a forced recovery. It returns the voter that recently reported
+// the recovery, or "" if none was missed.
+//
+// It searches the log for the entry that the recovery appended. Configuration.Recovery would be unreliable, because a
+// leader of an older release clears that field.
 func (c *Core) recoveredWithout() raft.PeerID {
 	news := &c.leaderless.recovery
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {
@@ -230,9 +232,12 @@ func (c *Core) leftOutBy() raft.PeerID {
 	return c.recoveredWithout()
 }
 
-// stopIfLeftOutOfRecovery prevents a split brain after a forced recovery. It returns true if this member has missed the
-// recovery, and a quorum of the old voters supports it as leader. The member must then not lead, and is stopped
-// permanently. A candidate that the recovered group includes keeps running, because that group may need its vote.
+// stopIfLeftOutOfRecovery prevents a split brain after a forced recovery. It returns true if this member must not lead:
+// it has missed the recovery, and could lead a quorum of the old voters. backs reports whether a voter accepts this
+// member as leader.
+//
+// The member is then stopped permanently, unless it is only a candidate and belongs to the recovered group, which may
+// need its vote.
 func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }
@@ -258,8 +263,8 @@ func (c *Core) backsCandidacy(id raft.PeerID) bool {
 }
 
 // receiveGivenUp handles all messages on a member that has stopped because a forced recovery excluded it. The member
-// does nothing but grant pre-votes. The other excluded members need those, because each stops only once a quorum would
-// elect it.
+// only grants pre-votes. An excluded member stops when it wins a quorum of pre-votes, so without these grants the
+// remaining ones might never stop.
 func (c *Core) receiveGivenUp(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.configuration().IsVoter(m.From) {
 		c.sendTerm(m.From, 0, &message.RequestVoteReply{Pre: true, Granted: true, Asked: m.Term})

@@ -37,7 +37,8 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitVersion(p.Version); err != nil {
 		return err
 	}
-	// The leader checks again, but its reply can't carry the reason for a refusal.
+	// Check that every member can decode the command. The leader checks that too, but its reply can't carry a detailed
+	// error.
 	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
 		return err
 	}
@@ -78,8 +79,8 @@ func (c *Core) repeatForwards() {
 	c.repeatReadRequest(&c.reads.byLease)
 }
 
-// onProposeReply learns where the commands of a forwarded batch are in the log, or that it was
-// lost.
+// onProposeReply handles the leader's reply to a batch of forwarded commands. It reports each command's position in the
+// log, or resends the batch if the leader never received it.
 func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
 	if from != c.leader {
 		return
@@ -244,8 +245,8 @@ func (c *Core) releaseProposals() {
 	}
 }
 
-// Requests to the leader, for batches and for read indexes, are pipelined: see
-// [forward.AfterPause].
+// A follower may have several requests to its leader in flight, both forwarded commands and read index requests.
+// [forward.AfterPause] decides how far apart they are sent.
 
 // notDue is the deadline of an action that waits for an input instead of a timer.
 const notDue = never

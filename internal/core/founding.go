@@ -12,16 +12,13 @@ import (
 )
 
 // This file handles a group's first election, called the bootstrap election or founding. The candidate tries to get the
-// agreement of all voters, because a voter that has not answered yet may have data that shows that the group already
-// exists.
+// agreement of all voters, because any of them may know that the group already exists. Otherwise a majority that has
+// lost its disks would start the group again, empty, while another member still has the data.
 //
-// Without this, a majority that has lost its disks would bootstrap the group a second time, empty, while another member
-// still has the data.
-//
-// It changes when that election is won ([Core.won]). A majority is enough only after a delay. Voters that have no data
-// and may not bootstrap ([Core.blank]) don't count toward that majority. A voter that has refused blocks the election
-// until it agrees, with its current data directory or a new one. It does so even while it is silent, because it may
-// only be restarting.
+// So this election is won differently than in the paper ([Core.won]). A mere majority is enough only after a delay, and
+// must not depend on empty voters that are configured never to bootstrap a group ([Core.blank]). A single refusal
+// blocks the election until that voter agrees, possibly after its disk was replaced. The refusal stands even if the
+// voter stops answering, because it may only be restarting.
 
 // founding is a candidate's state during the bootstrap election.
 type founding struct {
@@ -31,12 +28,13 @@ type founding struct {
 	objectors []raft.PeerID
 	// refusedAt is when a voter first refused this candidate a pre-vote, or 0.
 	refusedAt time.Duration
-	// blank lists the voters whose last grant said that they have no data; see [Core.blank].
+	// blank lists the voters that granted a vote or pre-vote, but have no data and are configured never to bootstrap a
+	// group; see [Core.blank].
 	blank []raft.PeerID
 
-	// goFirst lists the competing candidates to which this member has yielded in the current round of pre-votes, and
-	// wentFirst those of the previous round. They may have withheld their pre-votes on purpose (fast_failover.go), so
-	// the status does not list them among the voters that delay the election.
+	// goFirst and wentFirst list the competing candidates for which this member paused its campaign, in the current and
+	// the previous round of pre-votes. Such candidates may ignore its requests on purpose (fast_failover.go), so they
+	// are not reported to the operator as missing voters.
 	goFirst, wentFirst []raft.PeerID
 }
 
@@ -50,14 +48,16 @@ func (c *Core) founded() bool { return c.configuration().Founded() }
 // majority, if the wait begins now.
 func (c *Core) majorityDue() time.Duration { return c.now + c.times.founding }
 
-// majoritySuffices reports whether a majority may elect the first leader without the silent voters.
+// majoritySuffices reports whether a group's first election may now be won by a majority instead of by all voters. It
+// may once the wait for all voters has timed out, provided that no voter has refused.
 func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
 // blank reports whether this member has no data, and is configured never to bootstrap a group (Options.NeverFounds).
-// Its vote must not help to start an empty group, because it may have lost data that an unreachable voter still has.
-// The first log entry, the initial peer list, does not count as data, because a leader replicates that entry too.
+// Such a member may have lost its disk, so its vote must not help to start an empty group while an unreachable voter
+// may still have the data. A log with only the initial peer list counts as empty, because that entry may just have come
+// from a leader.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
 // foundersAgree reports whether a round of the bootstrap election is won without the votes of voters that have no
@@ -105,10 +105,12 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	}
 }
 
-// blocksFounding reports whether this voter may deadlock the group's first election. That happens if its log ends with
-// the first leader's uncommitted configuration, in which this voter's own vote does not count yet. The voter refuses
-// all candidates that lack the entry, so if nobody else has stored it, the voter must campaign itself. Like any
-// candidate, it needs a majority made of votes that do count.
+// blocksFounding reports whether this voter must campaign to keep a new group from deadlocking.
+//
+// The group's first leader may fail after sending its first configuration entry to this voter alone. The voter then
+// refuses all other candidates, because their logs are shorter. If that configuration lacks the voter's data directory
+// ID, its vote does not count, so normally it would not campaign either. To win, it needs a majority without its own
+// vote.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
@@ -135,8 +137,8 @@ func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	return list
 }
 
-// awaitsAll reports whether the bootstrap election must wait for every voter, because its majority depends on voters
-// that have no data and may not bootstrap.
+// awaitsAll reports whether a group's first election is waiting for the remaining voters although a majority has
+// agreed. That happens if the majority depends on empty voters that are configured never to bootstrap a group.
 func (c *Core) awaitsAll() bool {
 	return len(c.awaitedFounders()) > 0 && c.previousBallot.Won(c.configuration()) &&
 		!c.foundersAgree(&c.previousBallot)
@@ -192,9 +194,9 @@ func (c *Core) loneFounderWait() time.Duration {
 	return min(c.o.ElectionTimeout, time.Second)
 }
 
-// foundedElsewhere reports whether this member only seems to be the sole voter of a new group. That happens if it once
-// bootstrapped the group alone, lost its disk, and has now received just the initial configuration from the current
-// leader. The sign is a term in which it has not voted for itself, which a real sole voter never has.
+// foundedElsewhere reports whether this member wrongly appears to be the sole voter of a new group. That happens if it
+// started the group alone, later lost its disk, and has so far received only the first log entry from the current
+// leader. A real sole voter votes for itself in every term, so a term without that vote reveals the case.
 func (c *Core) foundedElsewhere() bool {
 	hard := c.tail.HardState()
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
@@ -203,9 +205,10 @@ func (c *Core) foundedElsewhere() bool {
 // firstPeersOnly is the last entry of a log that contains only the initial peer list.
 var firstPeersOnly = raft.LogID{Index: 1}
 
-// dropFirstPeers removes the initial peer list from the log, if the log has nothing else and m comes from a leader.
-// In that case the group already exists with changed members, and this member's disk was replaced. The leader will
-// send it the log.
+// dropFirstPeers handles a message from a leader whose group began with a different peer list than this member was
+// started with. That happens when a member restarts on an empty disk after the membership has changed. If the log holds
+// nothing but the startup peer list, dropFirstPeers discards that entry and returns true, so that the leader can send
+// the real log.
 func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.founded() || c.tail.Last() != firstPeersOnly || !claimsToLead(m) || c.box.Commit() > 0 {
 		return false
@@ -221,20 +224,22 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	return true
 }
 
-// loneFounder reports whether this member bootstrapped its group alone, and is still the only voter. No other voter
-// could have refused that bootstrap, so it may have been a mistake.
+// loneFounder reports whether this member bootstrapped its group alone, and is still the only voter. Such a group may
+// be an accidental duplicate, because no other voter was asked whether the group already existed.
 func (c *Core) loneFounder() bool {
 	conf := c.configuration()
 	return c.life()&lifeBits == lifeFoundedAlone && len(conf.Voters) == 1 && !conf.Joint() &&
 		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
 }
 
-// meetsOldGroup reports whether m, which comes from another group of the same name, shows that this member bootstrapped
-// its own group by mistake. It does if the other group lists this member. Old releases don't send that information, so
-// a leader's message also counts if both groups began with the same peer list (origin).
+// meetsOldGroup reports whether this member has accidentally bootstrapped a duplicate of an existing group. m comes
+// from another group of the same name.
 //
-// If this member was imported from a backup, only a leader's message counts. The survivors of a group that has lost its
-// quorum must not stop its replacement.
+// The evidence is that m says that this member belongs to the sender's group. Old releases don't send that flag, so it
+// is also enough that m comes from a leader whose group began with the same peer list.
+//
+// A group that was imported from a backup accepts evidence only from a leader. It may be the intended replacement of a
+// group that has lost its quorum, whose survivors must not stop it.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false

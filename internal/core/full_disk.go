@@ -10,28 +10,26 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// A member whose disk is nearly full stops taking commands while there is still room for what keeps
-// the group together: votes, and the configuration entry that begins a leader's term. So the group
-// keeps a leader, which serves reads even if all disks are full. It takes commands again once there
-// is space.
+// This file handles a nearly full disk. A member rejects commands while it still has space for elections, which store
+// votes and a new leader's first entry. So the group keeps a leader and serves reads even if all disks are full. It
+// accepts commands again once there is space.
 //
-// A member on a shared log does the same when too many of its entries can't be compacted: see checkBacklog, in the
-// second half of this file.
+// Otherwise a failed write would stop the member. All members store the same log, so they would all stop at about the
+// same time.
 //
-// Without this a failed write would stop the member, and since all members store the same log, all
-// of them would stop at about the same time.
+// Three things differ from the Raft paper: a leader rejects a command unless a quorum has space for it, a follower may
+// store only the first entries of a message, and compaction keeps no entries for slow followers.
 //
-// It changes three decisions of the paper: a leader refuses a command unless a quorum has room for
-// it, a follower may store only the first entries of a message, and compaction keeps nothing for
-// slow followers.
+// Where many groups share one log, a member also acts as if its disk were full when too many of its entries wait to be
+// applied or snapshotted; see checkBacklog.
 
 const (
 	// reserveBytes is the log space that commands may not use. An election needs a few hundred bytes, and a large
 	// configuration a few thousand.
 	reserveBytes = 256 << 10
-	// lowBytes is the free log space below which a leader rejects commands. Followers then still have space for the
-	// commands in flight, without which a new leader could not commit its first entry. It is less than the smallest
-	// preallocated segment.
+	// lowBytes is the free log space below which a leader rejects commands. It leaves followers enough space to store
+	// the commands in flight. They must store those before a new leader can commit anything. The value is less than the
+	// smallest preallocated log segment.
 	lowBytes = 3 * reserveBytes
 )
 
@@ -39,10 +37,10 @@ const (
 type room struct {
 	// reported is the free space that the store last reported. It accounts for the writes that were durable then.
 	reported int64
-	// backlogged is set while too many entries can't be compacted; see checkBacklog.
+	// backlogged is set while too many committed entries wait to be applied or snapshotted. The disk then counts as
+	// full; see checkBacklog.
 	backlogged bool
-	// left is the usable free space. It is the space that the store has reported, or 0 while too many entries can't be
-	// compacted.
+	// left is the free space that this member may use. It equals the field reported, but is 0 while backlogged is set.
 	left int64
 	// unwritten is the size of the entries that are not durable yet.
 	unwritten int64
@@ -61,7 +59,8 @@ func (r *room) countAppended(entries []raft.Entry) {
 	}
 }
 
-// takeGathered returns the bytes of entries in a write that begins now.
+// takeGathered returns the size of the entries that were appended since the last disk write began, and resets that
+// counter.
 func (r *room) takeGathered() (bytes int64) {
 	bytes, r.gathered = r.gathered, 0
 	return bytes
@@ -79,8 +78,8 @@ func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= 
 // refuses reports whether this follower has refused a command for lack of space, and would refuse it again.
 func (r *room) refuses() bool { return r.wanted > 0 && !r.fits(r.wanted, reserveBytes) }
 
-// noteRefusal records that a leader had no space for a command, unless the command will fit once the writes in flight
-// finish.
+// noteRefusal records the size of a command that the leader rejected for lack of space, so that the disk counts as full
+// until such a command fits. It records nothing if only the writes in flight caused the shortage.
 func (r *room) noteRefusal(bytes int64) {
 	if r.left < lowBytes+bytes {
 		r.wanted = bytes
@@ -185,7 +184,8 @@ func (c *Core) Unsaved(now time.Duration, unsaved bool) {
 	}
 }
 
-// backlogFrom returns the index after which entries wait to be applied, or wait for an unfinished snapshot.
+// backlogFrom returns the index after which entries can't be compacted yet. That is the applied index or, while a
+// snapshot is running or failing, the applied index at the first attempt.
 func (c *Core) backlogFrom() raft.Index {
 	if c.unsavedFrom != 0 {
 		return c.unsavedFrom
@@ -193,8 +193,8 @@ func (c *Core) backlogFrom() raft.Index {
 	return c.applied
 }
 
-// checkBacklog treats the disk as full when the entries that can't be compacted exceed backlogLimit, until they
-// shrink to half of it.
+// checkBacklog treats the disk as full once the committed entries that wait to be applied or snapshotted exceed
+// backlogLimit. That lasts until they have shrunk to half of the limit.
 func (c *Core) checkBacklog() {
 	from, commit, limit := c.backlogFrom(), c.box.Commit(), c.backlogLimit()
 	if c.room.backlogged {
@@ -211,8 +211,8 @@ func (c *Core) checkBacklog() {
 	}
 }
 
-// hangsAtBound reports whether the state machine hangs, and the unapplied entries have exceeded their size limit.
-// Installing a snapshot would not help: it would empty the log, but new entries would pile up again.
+// hangsAtBound reports whether the state machine hangs, and the unapplied entries have exceeded their size limit. Such
+// a member should not install a snapshot from the leader, because the emptied log would only fill up again.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }

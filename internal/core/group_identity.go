@@ -66,8 +66,8 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 	return nil
 }
 
-// tentativeFrom returns the index of the entry that gave a new group its life ID (its random unique ID), as long as
-// that entry may be uncommitted, so that another leader may replace the ID. Otherwise it returns 0.
+// tentativeFrom returns the index of the entry that assigned a new group its random ID (life ID), or 0 once that entry
+// is known to be committed. Until then, another leader may replace the ID.
 func (c *Core) tentativeFrom() raft.Index {
 	life := c.life()
 	if life&lifeFounded == 0 {
@@ -83,8 +83,9 @@ func (c *Core) tentativeFrom() raft.Index {
 	}
 }
 
-// adoptLife assigns a life ID (a random unique ID) to a group that has none, and reports whether it did. It waits until
-// every member has the current configuration, so that no member still uses an ID from an earlier attempt.
+// adoptLife assigns a unique ID (life ID) to a group that has none because an older release ran it, and reports whether
+// it did. It first waits until every member has the current configuration, so that no member still has an ID that an
+// earlier leader tried to assign.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
@@ -93,8 +94,8 @@ func (c *Core) adoptLife() bool {
 	}
 	next := conf.Clone()
 	if next.Life = c.formerLife(); next.Life == 0 {
-		// Derive the group's ID from the IDs of the voters' data directories. Those are random but rarely change, so
-		// repeated attempts mostly produce the same group ID.
+		// Compute the group's ID as a hash of the voters' random data directory IDs. Those rarely change, so if a later
+		// leader has to assign the ID again, it usually gets the same one.
 		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
 		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
@@ -157,8 +158,8 @@ func claimsToLead(m *raft.Message) bool {
 	return false
 }
 
-// checkIdentity reports whether a message comes from this member's group, or from one that this
-// member is free to join.
+// checkIdentity reports whether a message may be processed. It returns false if the sender may belong to a different
+// group with the same name. A member that belongs to no group yet may join the sender's.
 func (c *Core) checkIdentity(m *raft.Message) bool {
 	hello, _ := m.Body.(*message.Hello)
 	switch {
@@ -166,7 +167,8 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
-	case c.fromEarlierLife(m): // drop the message, but report no mismatch
+	// Silently drop a delayed message from before this group's ID changed. Its sender is not from another group.
+	case c.fromEarlierLife(m):
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:
@@ -178,9 +180,9 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader sent m in the oldest message format, which lacks the group's unique ID (life
-// ID), although both sides support a newer format. A member that already belongs to a group must see the ID before it
-// follows that leader.
+// withholdsLife reports whether a leader's message lacks the group's unique ID (life ID) only because it was sent in
+// the oldest format. If this member already belongs to a group, it must request a message in a newer format, and check
+// the ID, before it follows that leader.
 func (c *Core) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
@@ -206,8 +208,8 @@ func (c *Core) onHello(from raft.PeerID) {
 	}
 }
 
-// answerHello sends a heartbeat to a follower, if the follower has requested one with a Hello message. If the leader is
-// still probing for the follower's match index, it also allows the probing AppendEntries to be resent.
+// answerHello sends a heartbeat to a follower that has requested one with a Hello message. The follower may have
+// dropped the leader's last AppendEntries, so a follower in the Probe state is also probed again.
 func (c *Core) answerHello(p *follower) {
 	if !p.waits {
 		return
@@ -224,9 +226,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether m comes from another group, judging by the life ID, the random ID that a group gets at
-// bootstrap. If only one of the two members has an ID, they normally belong to one group that is being upgraded from a
-// release without IDs. The exception is if the group with the ID was bootstrapped without the other member.
+// otherLife reports whether m comes from a different group, by comparing the groups' random IDs (life IDs). A missing
+// ID on one side is normally no mismatch, because old releases have none. It is a mismatch only if the side with the ID
+// bootstrapped its group without the other side.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.life()
 	switch {
@@ -243,9 +245,10 @@ func (c *Core) otherLife(m *raft.Message) bool {
 	return c.tentativeFrom() == 0
 }
 
-// dropTentativeLife truncates the entries of a failed attempt to bootstrap the group. Each attempt draws its own random
-// ID (life ID). An attempt has failed if its ID is uncommitted, and m comes from a leader with another ID. The usual
-// consistency check would miss those entries, because they may have the same terms and indexes as the leader's.
+// dropTentativeLife truncates the entries left by a failed first leader of the group. Each first leader picks a random
+// group ID (life ID). So the entries are obsolete if their ID is uncommitted, and m comes from a leader with a
+// different ID. The AppendEntries consistency check can't detect them, because their terms and indexes may equal the
+// new leader's.
 func (c *Core) dropTentativeLife(m *raft.Message) {
 	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
 		return
@@ -262,13 +265,13 @@ func (c *Core) dropTentativeLife(m *raft.Message) {
 // tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
-		// Refuse the pre-vote explicitly. Otherwise the sender and other members without data would bootstrap a second
-		// group.
+		// The sender may be trying to bootstrap a group that already exists. Send a refusal, which blocks the
+		// bootstrap. If the request were just dropped, members without data could form a second group.
 		c.noteRefusedCandidate(m.From)
 		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
 		if b.Last == firstPeersOnly && c.leader != "" {
-			// The sender is a member whose disk was replaced, and that was restarted with the current peer list. It
-			// will follow this group's leader, so don't report a mismatch.
+			// Don't report the sender as a member of another group. It has only restarted on an empty disk, with a
+			// newer peer list than the group began with, and will follow this group's leader.
 			return
 		}
 	}
@@ -282,14 +285,15 @@ func (c *Core) onMismatch(m *raft.Message) {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
-		// This member bootstrapped a duplicate of an existing group. Step down, and take a new data directory ID, which
-		// invalidates its own vote. It then never leads again, even after a restart, and its log stays intact.
+		// This member has accidentally bootstrapped a duplicate of an existing group, so it must never lead again. Step
+		// down, and store a new data directory ID. The configuration counts only votes with the old ID, so the member
+		// can't elect itself even after a restart. Its log stays intact.
 		c.becomeFollower(c.term(), "", errSuperseded)
 		c.renewIncarnation()
 	}
 }
 
-// mismatch is a peer of another group of the same name.
+// mismatch records a peer that has sent a message, but belongs to a different group with the same name.
 type mismatch struct {
 	id      raft.PeerID
 	heardAt time.Duration
@@ -308,7 +312,7 @@ func (c *Core) forgetMismatch(id raft.PeerID) {
 	c.mismatches = slices.DeleteFunc(c.mismatches, func(m mismatch) bool { return m.id == id })
 }
 
-// mismatchedPeers returns the peers of other groups that were heard lately, sorted.
+// mismatchedPeers returns, in sorted order, the recent senders that belong to a different group with the same name.
 func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	for _, m := range c.mismatches {
 		if c.now-m.heardAt < c.times.mismatch {
@@ -319,23 +323,25 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	return list
 }
 
-// A log can contain two life IDs (random IDs of the group). An old release (protocol revision 0, see compatibility.go)
-// drops the ID when it copies a configuration, as the leader or into a snapshot. A later leader restores the ID, but
-// must pick a new one if its own log no longer has it. A longer log then has configurations with the old ID, then with
-// no ID, and then with the new ID.
+// The code below handles a log in which the group's random ID (life ID) changes. An old release (protocol revision 0,
+// see compatibility.go) drops the ID from the configurations that it writes. A later leader that can't find the old ID
+// in its own log assigns a new one. So a log may have configurations with the old ID, then with none, and then with the
+// new ID.
 //
-// A follower that received that log from the start would adopt the old ID, and then refuse its own group. It can't
-// detect this case, because after a restart it looks just like a member of another group. So a leader never sends
-// entries with the old ID. It sends a snapshot that covers the first configuration without an ID.
+// A follower that replayed this log would adopt the old ID, and then reject its leader as belonging to another group.
+// After a restart it could not tell that from a real mismatch. So a leader never sends entries with the old ID. Instead
+// it sends a snapshot that includes the first configuration without an ID.
 //
-// That configuration is always committed, because a leader assigns a new ID only afterwards. A member therefore treats
-// it as committed at startup. Otherwise it might be unable to take the snapshot, because committing anything may
-// require the very follower that waits for the snapshot.
+// To take that snapshot, the leader must know that this configuration is committed. It can't wait for a new commit,
+// which may need the very follower that waits for the snapshot. So members treat the configuration as committed at
+// startup. That is correct, because a new ID is assigned only after the commit.
 
-// fromEarlierLife reports whether m, which carries another life ID (the random ID of a group), may just be a delayed
-// message from before this group's ID changed. That requires that the group got its ID in an upgrade, and that m is
-// from an earlier term. If m names its sender's data directory, that must match the configuration too. This exposes
-// members of other groups, which name their directories whenever they lead or campaign.
+// fromEarlierLife reports whether m, which carries a different group ID (life ID), may be a delayed message from before
+// this group's ID changed. Only an ID that was assigned during an upgrade can have changed, and m must be from an
+// earlier term.
+//
+// Leaders and candidates also send their data directory ID. If that does not match the configuration, m really is from
+// another group.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -350,9 +356,9 @@ type lifeAt struct {
 	life  uint64
 }
 
-// recallLives runs at startup, and records the life IDs (random IDs of the group) in the configurations that the
-// snapshot covers but that are still in the log on disk. The in-memory log omits those configurations, but they may
-// still be sent to a follower.
+// recallLives runs at startup, and records the group ID (life ID) of each stored configuration entry that is older than
+// the snapshot. The in-memory log does not track those entries, but a leader may still send them, and must know whether
+// they have an outdated ID.
 func (c *Core) recallLives(stored []raft.Entry) {
 	for _, e := range stored {
 		if e.Index < c.tail.First() || e.Index > c.box.Commit() {
@@ -389,9 +395,8 @@ func (c *Core) formerLife() uint64 {
 	return 0
 }
 
-// earlierLifeEnd handles a log in which the group's random ID (life ID) has changed. It returns the index of the first
-// configuration that no longer has the old ID, or 0 if there is no old ID. A leader needs to call it only once, because
-// it never adds a second ID to its own log.
+// earlierLifeEnd returns the index of the first configuration after those with an outdated group ID (life ID), or 0 if
+// the log has no outdated ID. The result does not change while this member leads.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

@@ -28,14 +28,14 @@ import (
 // campaigning itself. It is zero if that has not happened.
 type grants struct{ first, last time.Duration }
 
-// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. If the candidate may lead
-// but this member may not, the election could be stuck. So it records the time, and may later lead temporarily to bring
-// the candidate up to date.
+// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. If this member is not
+// allowed to lead, for example because of its priority NeverLeader, then neither of the two can win. So the member
+// records the time, and may later lead temporarily to send the candidate the missing entries.
 func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	conf := c.configuration()
 	self, member := conf.Peer(c.o.ID)
-	// If this member is being removed, take its priority from the previous configuration, in which its vote may still
-	// be needed.
+	// This member is being removed, but elections may still need it. Look up its priority in the previous
+	// configuration.
 	if !member {
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
@@ -53,9 +53,9 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 // mustLeadInterim reports whether this member should campaign although it normally may not lead. It does so some time
 // after either of two events:
 //
-//   - It has refused a candidate with a shorter log. A witness then campaigns at once, because under load it is often
-//     ahead of the other follower, so this is an ordinary failover. A member that has just stepped down, because it
-//     could not bring a voter up to date, waits longer so that the others go first.
+//   - It has refused a candidate with a shorter log, which needs this member's entries in order to win. A witness does
+//     not wait, because under load it is often ahead of the other follower. A member that has just led, and failed to
+//     supply the entries, waits longer so that others try first.
 //   - A voter that may lead has kept granting it pre-votes without campaigning. The wait is needed because that voter
 //     may have just started, and still be waiting for voters of higher priority.
 func (c *Core) mustLeadInterim() bool {
@@ -70,20 +70,21 @@ func (c *Core) mustLeadInterim() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife returns how long a granted pre-vote counts as evidence that a voter is up but does not campaign. The
-// evidence must last until the election timer fires again, which takes longer under overload.
+// grantLife returns how long this member assumes that a voter is still up after that voter has granted it a pre-vote.
+// The period must last until the election timer fires again, so it grows under overload.
 func (c *Core) grantLife() time.Duration { return c.times.interimLeader + 2*c.timerSlack() }
 
-// lastPriorityDelay is how long the voters of the lowest priority wait for all others.
+// lastPriorityDelay returns the longest time that any voter delays its campaign in favor of voters with a higher
+// priority.
 func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().priorityCount()) * c.o.ElectionTimeout
 }
 
 // isLeaderlessNeverLeader reports whether this member has no leader, and only its configured priority NeverLeader keeps
-// it from campaigning. Such a member checks whether the other voters fail to campaign, and leads temporarily if so.
+// it from campaigning. Such a member leads temporarily if no other voter campaigns.
 //
-// A voter that is barred only because its state machine has diverged must not do that. Nor may a member whose peers run
-// another Raft library, because it can't know when they should have campaigned.
+// Only the configured priority counts, not a demotion for a diverged state machine. The result is false in a group with
+// members of another Raft library, because their election timing is unknown.
 func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -91,9 +92,9 @@ func (c *Core) isLeaderlessNeverLeader() bool {
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
-// lookForIdleVoters runs on a leaderless member with priority NeverLeader, to find electable voters that are up but
-// don't campaign. It requests pre-votes from them once each has had time to campaign. The replies go to noteIdleVoter,
-// and never start a campaign directly.
+// lookForIdleVoters runs on a member with priority NeverLeader when no leader has emerged, although every voter has had
+// time to campaign. It sends pre-vote requests merely to learn whether the voters that should campaign are up.
+// noteIdleVoter records the replies, which don't count as pre-votes.
 func (c *Core) lookForIdleVoters() {
 	if !c.isLeaderlessNeverLeader() {
 		return
@@ -110,9 +111,9 @@ func (c *Core) lookForIdleVoters() {
 	})
 }
 
-// noteIdleVoter records that an electable voter has granted this member a pre-vote. So that voter is up and has no
-// leader, and its log is not ahead of this member's. If that lasts, this member campaigns despite its priority
-// NeverLeader. It keeps recording grants during that campaign.
+// noteIdleVoter records that a voter that could lead has granted this member a pre-vote. The grant shows that the voter
+// is up, has no leader, and has no newer log. If such grants keep coming and nobody campaigns, this member campaigns
+// despite its priority NeverLeader.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
 	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
@@ -124,22 +125,22 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g.last = c.now
 }
 
-// noteGrantedCandidate is called when this member grants a pre-vote. If the candidate may lead, this member discards
-// its evidence that no such voter campaigns. Stepping in as an interim leader would be pointless: if the candidate
-// can't win, this member would do no better.
+// noteGrantedCandidate is called when this member grants a pre-vote. If the candidate is allowed to lead, this member
+// restarts its wait to become a temporary leader. A regular candidate is now campaigning, and if that one can't win,
+// this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
 
-// askForInterimLeader prompts another voter to lead temporarily. It runs on a voter that can't campaign because its
-// disk was replaced. Only a leader can restore its vote, but all other voters may have priority NeverLeader. So it
-// requests pre-votes as if its log were empty. A voter that refuses the request then campaigns despite its priority;
-// see noteRefusedCandidate.
+// askForInterimLeader breaks a deadlock. A voter whose disk was replaced can't campaign until a leader has restored its
+// vote, but all other voters may have priority NeverLeader. So the voter requests pre-votes as if its log were empty.
+// The others refuse, and refusing a shorter log makes them lead temporarily despite their priority; see
+// noteRefusedCandidate.
 //
-// A voter whose state machine is recorded as diverged does the same, because the others may have a newer configuration
-// that clears that record.
+// A voter that can't campaign because its state machine is marked as diverged also sends these requests. The others may
+// have a newer configuration without the mark.
 func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)

@@ -58,14 +58,14 @@ func (c *Core) leaseEnd() time.Duration {
 	return time.Duration(began) + length
 }
 
-// leasedRound returns the latest round that a quorum has answered with a lease promise.
+// leasedRound returns the latest heartbeat round in which a quorum has granted this leader a lease.
 func (c *Core) leasedRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.LeasedRound })
 }
 
-// leaseWanted returns the lease duration that the leader requests from its followers, or 0. A leader that wants a
-// successor requests no lease. That applies while the leader is blocked. It also applies during a transfer, once the
-// leader has stopped the leader-only work or has sent TimeoutNow.
+// leaseWanted returns the lease duration that the leader requests in its heartbeats, or 0 for no lease. A lease delays
+// the next election, so a leader that wants to be replaced requests none. That is the case while it can't make
+// progress, and once a leadership transfer has released the lease or sent TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
 	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
@@ -74,8 +74,9 @@ func (c *Core) leaseWanted() time.Duration {
 	return c.o.ElectionTimeout
 }
 
-// SetLeaderWork reports the state of work that only the leader may do. wanted means that such work needs a lease,
-// even if Options.LeaseReads is off. working means that such work is running now.
+// SetLeaderWork tells the core about application code that may run only on the leader (WhileLeading). If wanted is
+// true, there is such code, so the leader requests a lease even if Options.LeaseReads is off. If working is true, the
+// code is running now.
 func (c *Core) SetLeaderWork(now time.Duration, wanted, working bool) {
 	c.advance(now)
 	if wanted && !c.workWantsLease && c.leading != nil {
@@ -119,8 +120,8 @@ type earlierLease struct {
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
-		// Stop deriving a lease from the heartbeat rounds before the previous change of the election timeout, because
-		// the record of their lease duration is overwritten below.
+		// beforeTimeoutChange holds the lease duration of older heartbeat rounds, and is overwritten below. Give up any
+		// lease from those rounds, because its end could no longer be computed.
 		l.released = max(l.released, l.beforeTimeoutChange.round)
 	} else {
 		length = min(length, l.beforeTimeoutChange.length)
@@ -128,9 +129,11 @@ func (c *Core) changeLease(to time.Duration) {
 	l.beforeTimeoutChange = earlierLease{l.round, length}
 }
 
-// roundInterval returns the time until the next heartbeat round. It is shorter just after the election timeout was
-// raised. Followers must store the longer lease duration on disk before they grant it, so renewing the lease takes two
-// rounds, and both must finish before the old lease ends.
+// roundInterval returns the time until the next heartbeat round.
+//
+// The interval is short just after the election timeout, and with it the lease duration, was raised. Two rounds must
+// then finish before the old lease ends: one makes the followers store the new duration on disk, and the next renews
+// the lease.
 func (c *Core) roundInterval() time.Duration {
 	f := c.leading.beforeTimeoutChange
 	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
@@ -147,15 +150,16 @@ func (c *Core) roundInterval() time.Duration {
 // maxLease limits the lease that a leader may request, because a follower can't revoke its promise.
 const maxLease = time.Hour
 
-// leasePromise is the promise to vote only for the leader of a term.
+// leasePromise is a follower's record of the lease that it has granted to a leader. Until the lease ends, the follower
+// votes for no other member.
 type leasePromise struct {
 	term raft.Term
 	// round is the last heartbeat round in which this follower granted the leader a lease.
 	round uint64
 	until time.Duration
-	// preRestartUntil is the latest possible end of a lease that this member granted before it restarted. The leader
-	// can't cancel that lease early, because it cancels leases by heartbeat round, and this member has forgotten the
-	// round.
+	// preRestartUntil is the latest possible end of a lease that this member granted before it restarted. Such a lease
+	// can only expire. To release a lease early, the leader names the heartbeat round that requested it, and this
+	// member no longer knows that round.
 	preRestartUntil time.Duration
 	// longestUntil is the time until which the lease duration in the hard state must not be lowered, because a lease
 	// that this member granted for that full duration is still running.
@@ -192,8 +196,8 @@ func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()
 }
 
-// shortenLeaseAt returns when the lease duration in the hard state can be lowered to this member's election timeout.
-// Without that step, a member would still wait for the old, longer timeout after a restart.
+// shortenLeaseAt returns when the lease duration on disk can be lowered to match a reduced election timeout. Lowering
+// it matters because a restarted member refuses to vote for the stored duration.
 func (c *Core) shortenLeaseAt() time.Duration {
 	if c.tail.HardState().Lease <= c.o.ElectionTimeout {
 		return never
@@ -231,30 +235,30 @@ func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 	if released != 0 && p.term+1 < term {
 		return false
 	}
-	// The lease has not expired, so it forbids the vote unless its leader has given it up. The release must come from
-	// the term in which this member granted the lease, and cover the heartbeat round in which it last did so. A lease
-	// from before a restart can only expire, because its round is unknown.
+	// The lease has not expired, so check whether the leader has released it early. The release must come from the
+	// leader that got the lease, and include the last heartbeat round that renewed it. A lease granted before a restart
+	// can't be released, because that round is forgotten.
 	isReleased := p.term+1 == term && p.round <= released && c.now >= p.preRestartUntil
 	return !isReleased
 }
 
 // The rest of this file supports bounded-staleness reads, which accept state up to a given age.
 
-// Fresh says how old a member's state may be: everything that was acknowledged anywhere before At
-// is in the log up to Index. Once Index is applied, the state is at most as old as At.
+// Fresh bounds how stale a member's state is. Every write that was acknowledged before the time At has an index of at
+// most Index. So once Index is applied, the state is no older than At.
 //
-// A leader updates Fresh whenever a quorum answers a heartbeat round. A follower updates it from read index replies,
-// and also from heartbeats. Each heartbeat reply carries the time on the follower's own clock. The leader waits until
-// a quorum has confirmed a round that began after that reply arrived. Then it returns the follower's time together
-// with its commit index. So no two clocks are compared, and it does not matter how long messages take.
+// A leader updates Fresh whenever a quorum answers its heartbeats. A follower updates it from read index replies, and
+// also as follows. It puts its own clock reading in each heartbeat reply. The leader confirms its leadership with a
+// later heartbeat round, and then echoes the reading (At) with its commit index (Index). No two clocks are compared,
+// and message delays don't matter.
 type Fresh struct {
 	At    time.Duration
 	Index raft.Index
 }
 
-// learnFresh updates the staleness bound of this member's state, if f is more recent than the current bound. It ignores
-// measurements from before the last wall clock jump. The index may decrease, because [Core.ResetPeers] may have
-// shortened the log.
+// learnFresh stores f as the bound on how stale this member's state is, if f is newer than the current bound. It
+// ignores a bound from before the last wall clock jump, because the machine may have been suspended. It compares only
+// the times, because the index can decrease after [Core.ResetPeers].
 func (c *Core) learnFresh(f Fresh) {
 	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.LastJump() {
 		c.fresh = f
@@ -281,9 +285,9 @@ type freshnessRound struct {
 	index raft.Index
 }
 
-// beginFreshnessRound saves the commit index and each follower's latest timestamp at the start of a heartbeat round.
-// Once a quorum has answered the round, the leader sends both back, which tells the follower how stale its state can be
-// at most.
+// beginFreshnessRound supports bounded-staleness reads on followers. At the start of a heartbeat round it saves the
+// commit index, and the clock reading from each follower's last reply. Once a quorum has answered, the leader sends
+// both to the follower. The follower then knows that the index includes every write acknowledged before that reading.
 func (c *Core) beginFreshnessRound() {
 	l := c.leading
 	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
@@ -295,7 +299,8 @@ func (c *Core) beginFreshnessRound() {
 	}
 }
 
-// endFreshnessRound records the commit index that a quorum has confirmed by answering a round.
+// endFreshnessRound is called when a quorum has answered a heartbeat round, which proves that the leader's commit index
+// was current. It updates the bounds that the leader and its followers use for bounded-staleness reads.
 func (c *Core) endFreshnessRound(answered uint64) {
 	l := c.leading
 	if !c.box.OwnTermCommitted() {

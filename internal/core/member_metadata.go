@@ -74,9 +74,11 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	return p.report
 }
 
-// reviewDue reports whether this member leads, and should now compare the metadata that the members have reported with
-// the configuration. It is false until all members have been upgraded to a release that supports metadata, which a
-// nonzero Configuration.Life shows. A member that is downgraded afterwards ignores the metadata.
+// reviewDue reports whether this member leads, and should now update the configuration from the metadata (such as
+// versions and labels) that the members have reported.
+//
+// Old releases ignore metadata, so the updates begin only once all members have been upgraded. The group gets its ID,
+// Configuration.Life, at that point.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
@@ -132,13 +134,13 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 // The functions below check commands and new voters against the group's state machine version. Package metadata decides
 // when that version rises.
 
-// WithholdVersions keeps the group's state machine version from rising above Options.Version minus versions. A Host
-// uses it while some of its other groups can't be upgraded yet. A group's version never decreases, so raising it in one
-// group would rule out a downgrade of the whole Host.
+// WithholdVersions caps the group's state machine version at the given number of versions below Options.Version. A Host
+// uses it until all its groups can be upgraded. A group's version never decreases, so upgrading just one group would
+// already rule out a downgrade of the Host's program.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	// If this call allows a higher version than before, keep telling the leader so until this member's earlier reports,
-	// which allowed less, have expired there.
+	// The leader caches this member's version limit for times.revision. Keep reporting a raised limit for twice that
+	// time, so that it outlasts any cached report of the old limit.
 	c.metadata.Withhold(versions, now+2*c.times.revision)
 }
 
@@ -154,7 +156,8 @@ func (c *Core) versionRises() bool {
 	return c.metadata.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
-// admitVersion returns an error if a command needs a higher version than the group has committed.
+// admitVersion returns an error if a command needs a higher state machine version than the one in the group's committed
+// configuration.
 func (c *Core) admitVersion(needs uint32) error {
 	if needs == 0 {
 		return nil
@@ -195,12 +198,14 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 		"nothing was changed", raft.ErrVersion, conf.Version, j.peer.ID, runs)
 }
 
-// Schemas. A member's schema says which commands its program can decode. The core does not look into it. It records
-// the schemas in the configuration, and lets Options.CheckCommand compare each command with them. A member counts
-// with the schema that it has last reported, also while it is down. A member that has never reported a schema blocks
-// no commands. docs/internals/decisions/0016-notes-in-the-configuration.md has the reasons.
+// The functions below reject commands that some member could not decode. Each member reports a schema, an opaque
+// description of the commands that its program understands. The configuration stores the schemas, and
+// Options.CheckCommand checks each command against them. A member's last schema still applies while the member is down.
+// A member that has never reported one blocks no commands. See
+// docs/internals/decisions/0016-notes-in-the-configuration.md.
 
-// ownSchema returns the schema that this member wants recorded in conf, or "".
+// ownSchema returns Options.Schema, which describes the commands that this member can decode. It returns "" if conf
+// can't store that schema.
 func (c *Core) ownSchema(conf *raft.Configuration) string {
 	if conf.Life == 0 || conf.Life == message.PortableLife ||
 		!metadata.SchemaFits(c.o.Schema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
@@ -209,12 +214,11 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 	return c.o.Schema
 }
 
-// schemaNews returns this member's schema (the description of the commands that it can decode) if the leader should
-// record it now, or "".
+// schemaNews returns this member's schema (which commands it can decode) if the leader should record it now, or "".
 //
-// A recorded schema restricts the whole group's commands. So the member first applies the entries that were committed
-// when it caught up, to show that its program works. A follower also waits until the leader's own schema is recorded,
-// because a leader without one may run an older release that never records schemas.
+// Once recorded, the schema restricts the commands of the whole group. So the member first shows that its program
+// works, by catching up and applying the log. A follower also waits until the leader has recorded a schema for itself,
+// which shows that the leader's release supports schemas.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -228,15 +232,17 @@ func (c *Core) schemaNews() string {
 	return own
 }
 
-// arriving reports whether it is too early for this member to report which commands it can decode (Options.Schema). It
-// must first catch up with the leader, and apply the entries that were committed at that point.
+// arriving reports whether this member has yet to catch up and apply the log after its start. Until then it does not
+// report which commands it can decode (Options.Schema), so that a broken program can't restrict the group's commands.
 func (c *Core) arriving() bool {
 	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
 }
 
-// advanceSchemas tells each new leader once which commands this member can decode (its schema), without waiting for a
-// heartbeat. A group's first leader delays commands until it has the voters' schemas, and advanceSchemas also ends that
-// delay.
+// advanceSchemas sends this member's schema (which commands it can decode) once to each new leader, without waiting for
+// a heartbeat.
+//
+// On a group's first leader, it also starts accepting commands once the voters' schemas have arrived, or an election
+// timeout has passed.
 func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
@@ -266,16 +272,17 @@ func (c *Core) owesSchema(p *follower) bool {
 		!conf.IsWitness(p.ID)
 }
 
-// openSchemas records this leader's schema (which commands it can decode) in the first entry of its term. That shows
-// followers that the leader supports schemas. A schema that is already recorded for the leader is not replaced yet,
-// because the leader's new program may not have proven that it can apply the log.
+// openSchemas adds this leader's schema (which commands it can decode) to the first entry of its term, which shows
+// followers that the leader supports schemas. If the leader already has a recorded schema, that one stays for now. A
+// changed schema is recorded only after the new program has applied the log successfully.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
 	}
 }
 
-// hasSchemaNews reports whether this leader knows of a schema that is not recorded.
+// hasSchemaNews reports whether any member has a new schema (which commands it can decode) that this leader has yet to
+// add to the configuration.
 func (c *Core) hasSchemaNews() bool {
 	return c.schemaNews() != "" ||
 		slices.ContainsFunc(c.leading.peers, func(p *follower) bool { return p.schema != "" })
@@ -364,7 +371,8 @@ func (c *Core) DeferComparisons(now time.Duration, waits bool) {
 	c.metadata.Defer(waits)
 }
 
-// Comparison reports whether this member would ask for a state comparison now, and whether one runs.
+// Comparison reports whether this member wants the members' state machines to be checked for equal contents now, and
+// whether such a check is running.
 func (c *Core) Comparison() (wanted, running bool) {
 	conf := c.configuration()
 	if c.leader == "" || conf.Life == 0 {
@@ -392,13 +400,14 @@ func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// A member whose state machine has diverged from the majority's may still have to lead (interim_leader.go). Its log is
-// correct, so it sends entries. But it sends no snapshot, because that would copy the wrong state, which could then
-// become the majority. A peer that needs a snapshot waits for another leader. A suitable voter exists: a majority has
-// stored the entries that any snapshot covers, and only a minority can be marked as diverged.
+// A member whose state machine has diverged from the majority's may still have to lead temporarily (interim_leader.go).
+// Its log is correct, so it sends entries. But it sends no snapshot, which could spread the wrong state to a majority.
 //
-// Once the member is no longer marked as diverged, it takes a new snapshot, because its earlier ones may be wrong. The
-// marks are stored in the configuration, so they survive a restart.
+// A peer that needs a snapshot waits for another leader. Some voter can always supply it, because a majority has stored
+// the committed entries, and only a minority can be marked as diverged.
+//
+// The mark is stored in the configuration, so it survives a restart. When it is cleared, the member takes a new
+// snapshot, because its earlier ones may be wrong.
 
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
@@ -410,14 +419,14 @@ type divergenceCache struct {
 	configuration, end raft.Index
 }
 
-// diverged reports whether a configuration names this member as diverged.
+// diverged reports whether conf records that this member's state machine differs from the majority's.
 func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// divergenceEnd returns the index from which the configurations no longer list this leader's state machine as diverged.
-// Snapshots before that index may contain wrong state. It returns 0 if the leader was never listed, and noSnapshot if
-// it still is.
+// divergenceEnd returns the lowest index at which this leader's snapshots can be trusted. If its state machine was once
+// marked as differing from the majority's, that is the index of the configuration that cleared the mark. The result is
+// 0 if it was never marked, and noSnapshot if it still is.
 func (c *Core) divergenceEnd() raft.Index {
 	conf, known := c.configuration(), &c.divergence
 	if known.term != c.term() || known.configuration != conf.Index {
@@ -444,7 +453,8 @@ func (c *Core) withdrawOffer(p *follower) {
 	}
 }
 
-// withholdsSnapshot reports whether a peer needs a snapshot, and this leader has none to offer.
+// withholdsSnapshot reports whether a peer needs a snapshot that this leader must not send, because the leader's state
+// machine has diverged from the majority's.
 func (c *Core) withholdsSnapshot(p *follower) bool {
 	return p.Next < c.firstToSend() && c.diverged(c.configuration())
 }

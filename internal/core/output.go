@@ -73,8 +73,8 @@ type Readable struct {
 	LeaseEnd  time.Duration
 	Committed raft.Index
 	Fresh     Fresh
-	// WallOffset is how far the wall clock was ahead of the monotonic clock when the two last agreed. If the offset
-	// has since moved by more than ClockTolerance, the machine may have been suspended, and the other fields are
+	// WallOffset is the expected difference between the wall clock and the monotonic clock. If a reader measures a
+	// difference that is off by more than ClockTolerance, the machine may have been suspended, and the other fields are
 	// invalid.
 	WallOffset int64
 }
@@ -139,7 +139,7 @@ type Output struct {
 	// given up, and a message in this output may let another member lead.
 	Readable Readable
 
-	// OutcomeUnknown, if nonzero, is the last term whose pending commands have an unknown outcome. This member may
-	// never learn whether those above the index Committed were committed.
+	// OutcomeUnknown, if nonzero, tells the caller to stop waiting for the commands of this term and earlier terms that
+	// are above the commit index. This member may never learn whether they were committed.
 	OutcomeUnknown raft.Term
 }

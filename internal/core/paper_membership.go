@@ -50,7 +50,8 @@ type change struct {
 	since   time.Duration
 	// appended is set once a configuration for the change is in the log.
 	appended bool
-	// drains is set while commands are delayed until the new voters have the whole log; see witness.go.
+	// drains is set while the leader delays new commands, so that the new voters can receive the whole log. That is
+	// required if the new configuration has a witness; see witness.go.
 	drains bool
 
 	addresses addressCheck
@@ -66,7 +67,8 @@ type joiner struct {
 	peer  raft.Peer
 	since time.Duration
 
-	// unreportedAt is when the peer began to reply without reporting a version, or 0.
+	// unreportedAt is when the leader began to wait for the peer to report its state machine version, or 0 if it is not
+	// waiting.
 	unreportedAt time.Duration
 }
 
@@ -157,8 +159,8 @@ func (c *Core) unchangedSince(i raft.Index) bool {
 	return now.Index == i && now.SameMembers(conf)
 }
 
-// repeats reports whether ch is a retry of the last membership change that was begun. It is if the membership has
-// changed since ch.IfIndex only by ch's own edits, even if the change is still in its joint phase.
+// repeats reports whether ch is a retry of the latest membership change, which may still be in its joint phase. It
+// checks that ch's own edits are the only change since the configuration at ch.IfIndex.
 func (c *Core) repeats(ch *Change) bool {
 	was := c.tail.ConfigurationAt(ch.IfIndex)
 	target, err := message.ApplyEdits(was, ch.Edits)
@@ -280,8 +282,8 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 // awaitJoiners reports whether all peers that are being added as voters have caught up.
 func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	for _, p := range ch.target.Voters {
-		// Treat an existing voter that has lost its log like a new voter, and wait for it. Its vote must count again
-		// before other voters are removed.
+		// An existing voter that has lost its log does not count toward a quorum. Wait for it to catch up like a new
+		// voter, before the change removes any other voters.
 		joins := func(j joiner) bool { return j.peer.ID == p.ID }
 		if c.voteStatus(p.ID).suspended() && !slices.ContainsFunc(ch.joiners, joins) {
 			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
@@ -312,8 +314,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 }
 
 // caughtUp reports whether a peer keeps up with the log and has the current configuration, so that it is useful as a
-// voter at once. It is false for a peer that has lost acknowledged entries, which must first take a new data directory
-// ID.
+// voter at once. It is false while the peer's data directory is known to have lost acknowledged entries.
 func (c *Core) caughtUp(p *follower) bool {
 	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
@@ -385,8 +386,8 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 	}
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
 	c.syncFollowers()
-	// The new configuration may have a smaller quorum, which may already have stored more entries. The commit index is
-	// recomputed once the configuration entry is written.
+	// The commit index is not recomputed here, although a smaller quorum might let it advance. That happens once the
+	// new configuration entry is on disk.
 }
 
 // endChange ends the change in progress with the same result for all callers.
@@ -404,9 +405,9 @@ func (c *Core) answerChange(ch *change, result Changed) {
 	}
 }
 
-// syncFollowers keeps one record for every peer that receives the log: members, peers being added, and recently
-// removed peers. A new peer gets a heartbeat first. If it is waiting to be added it knows no addresses, and can reply
-// only because the heartbeat carries the leader's.
+// syncFollowers keeps one record for every peer that receives the log: members, peers being added, and recently removed
+// peers. It sends each new peer a heartbeat at once. The heartbeat carries the leader's address, which a peer without a
+// configuration needs in order to reply.
 func (c *Core) syncFollowers() {
 	l := c.leading
 	old := l.peers
@@ -470,9 +471,9 @@ func (c *Core) releaseLeavers() {
 
 // The functions below determine whether a member was removed from the group.
 
-// removed reports whether this member was removed from the group. Either a voter said so, or the newest configuration
-// is committed and lacks this member although an earlier one had it. If the log has no configuration, the leader is
-// about to send one.
+// removed reports whether this member was removed from the group. Either a voter has said so, or the newest
+// configuration is committed and no longer includes this member. A log without any configuration does not mean removal,
+// because the leader is about to send one.
 func (c *Core) removed() bool {
 	i := c.configuration().Index
 	return c.leaderless.removed || c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit()

@@ -31,7 +31,7 @@ type read struct {
 	id uint64
 	// from is the follower that requested the read index, or empty for a local read.
 	from raft.PeerID
-	// lease is set if the read could have been served from a lease.
+	// lease is set if the requester accepts an answer that is based on the leader's lease instead of a heartbeat round.
 	lease bool
 	round uint64
 	index raft.Index
@@ -44,9 +44,9 @@ func (c *Core) Read(now time.Duration, id uint64) {
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// ReadAfterLeaseMiss is like [Core.Read], for a lease read that has found no lease in [Readable]. On a leader it is
-// the same as Read. A follower asks its leader for a read index, and a leader with a lease answers without a heartbeat
-// round.
+// ReadAfterLeaseMiss is the fallback for a lease read when this member holds no valid lease in [Readable]. On a leader
+// it is the same as [Core.Read]. A follower asks its leader for a read index, and allows the leader to answer from its
+// lease, without a heartbeat round.
 func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
 	if c.understands(c.leader, envelope.Revision1) {
@@ -123,8 +123,8 @@ func (c *Core) nextRoundAt() time.Duration {
 	return forward.AfterPause(time.Duration(oldest), time.Duration(newest))
 }
 
-// sendReadRound sends a round of heartbeats to the voters: nobody else can confirm a read. The
-// regular rounds, which go to all, keep their times.
+// sendReadRound sends an extra round of heartbeats to confirm the waiting reads. It skips learners, whose replies don't
+// count. The schedule of the regular heartbeats does not change.
 func (c *Core) sendReadRound() {
 	l, conf := c.leading, c.configuration()
 	regular := l.heartbeatAt
@@ -275,8 +275,9 @@ func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 	}
 	c.lastReadIndexID++
 	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked}
-	// Show the leader that this follower has lost no data. The leader can then count the request as a heartbeat reply,
-	// which may save it a heartbeat round; see confirmedByRequest.
+	// Include this follower's data directory ID and log position, so that the leader can verify that it has lost no
+	// data. The request then confirms the leadership like a heartbeat reply, which may save a heartbeat round; see
+	// confirmedByRequest.
 	if c.understands(c.leader, envelope.Revision3) {
 		next.Incarnation, next.Received = c.incarnation(), c.verified
 	}
@@ -318,14 +319,15 @@ func (c *Core) learnReadIndex(i raft.Index) {
 	}
 }
 
-// contradictsReadIndex reports whether this member has committed a different entry at read index i than the leader,
-// whose read indexes are always entries of its own term. If so, this member missed a forced recovery, and its state
-// differs from the group's.
+// contradictsReadIndex reports whether the leader's read index i conflicts with this member's committed log. The
+// leader's entry at a read index is always from the current term. If this member has committed an older entry there, it
+// has missed a forced recovery, and its state differs from the group's.
 func (c *Core) contradictsReadIndex(i raft.Index) bool {
 	return i <= c.box.Commit() && c.tail.Last().Term < c.term()
 }
 
-// settleReadRequests answers the reads of the requests up to q.sent[last] with index i.
+// settleReadRequests handles the leader's reply to the request q.sent[last]. All reads that wait for that request or an
+// earlier one get the read index i.
 func (c *Core) settleReadRequests(q *readRequests, last int, i raft.Index) {
 	if r := q.sent[last]; !r.Lease {
 		c.learnFresh(Fresh{r.askedAt, i})

@@ -38,7 +38,8 @@ type transfer struct {
 	ids []uint64
 	// until is when the transfer is aborted, or 0 if none is in progress.
 	until time.Duration
-	// polled is set once the target was asked whether it is still replaying its log.
+	// polled is set once the leader has sent the transfer's target an extra heartbeat, to learn its current applied
+	// index.
 	polled bool
 	// askedAt is when the target was last sent TimeoutNow, or 0.
 	askedAt time.Duration
@@ -78,13 +79,15 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	case l == nil:
 		return to, raft.ErrNotLeader
 	case l.change != nil && l.change.appended || c.configuration().Joint():
-		// A change that has appended nothing does not block the transfer. It pauses, and fails when leadership ends.
+		// Reject the transfer, because a membership change is already in the log. A change that has appended nothing
+		// yet is no obstacle: it pauses during the transfer, and fails when this leader steps down.
 		return to, raft.ErrChangeInProgress
 	}
 	if to == "" && !slices.ContainsFunc(voters, c.mayLead) {
 		return to, fmt.Errorf("%w: no other voter may lead", raft.ErrNotElectable)
 	} else if to == "" {
-		if l.transfer.until == 0 { // otherwise join the transfer in progress, whatever its target
+		// The caller accepts any target, so start a transfer only if none is in progress.
+		if l.transfer.until == 0 {
 			c.startTransfer(c.successor())
 			l.transfer.anyone = true
 		}
@@ -127,7 +130,7 @@ func (c *Core) startTransfer(to raft.PeerID) {
 	*t = transfer{to: to, ids: t.ids, until: c.now + c.o.ElectionTimeout}
 }
 
-// mayLead reports whether another voter may lead after this member.
+// mayLead reports whether v is a valid target for a leadership transfer from this member.
 func (c *Core) mayLead(v raft.Peer) bool {
 	return v.ID != c.o.ID && c.ranking().letsLead(v.ID) && !c.voteStatus(v.ID).suspended()
 }

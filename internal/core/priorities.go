@@ -39,7 +39,8 @@ func (m rank) outranks(o rank) bool {
 	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
 }
 
-// precedes is a total order on the members of a group. It extends outranks by log length and the tie-break.
+// precedes reports whether m would be a better leader than o. It compares fitness, priority, log length and finally the
+// tie-break, so the order is total.
 func (m rank) precedes(o rank) bool {
 	if m.outranks(o) || o.outranks(m) {
 		return m.outranks(o)
@@ -64,9 +65,9 @@ func (l ranking) rank(id raft.PeerID) rank {
 // DefaultGroup is the name of a group that was given none.
 const DefaultGroup raft.GroupID = "default"
 
-// tieBreak orders voters of otherwise equal rank. The order differs from group to group, so that the groups that a
-// failed process led get their new leaders on different processes. The default group is alone in its process, so it
-// simply uses the order of its voter list.
+// tieBreak returns a number that orders voters of otherwise equal rank. The order differs from group to group, so that
+// when a process fails, the new leaders of its groups are spread over the other processes. A process with a single
+// unnamed group (DefaultGroup) simply uses the order of the voter list.
 func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	if l.group == DefaultGroup {
 		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
@@ -129,11 +130,12 @@ func (c *Core) followerRank(p *follower) rank {
 type fitness uint8
 
 const (
-	fit       fitness = iota
-	replaying         // the state machine is far behind, and every call would wait for it
-	readOnly          // the member could replicate and transfer leadership, but would reject commands
-	stalled           // the disk or the state machine hangs
-	barred            // the member may not campaign
+	fit fitness = iota
+	// replaying means that the state machine is far behind the log, so clients would have to wait for it to catch up.
+	replaying
+	readOnly // the member could replicate and transfer leadership, but would reject commands
+	stalled  // the disk or the state machine hangs
+	barred   // the member may not campaign
 )
 
 // fitness returns how fit this member is to lead now.
@@ -159,29 +161,29 @@ func (c *Core) applyStalled(d time.Duration) bool {
 	return c.applied < c.dispatched && c.now-c.appliedAt >= d
 }
 
-// replays reports whether a state machine with the given applied index is far behind. Lag is measured in time,
-// because the cost of applying an entry is unknown.
+// replays reports whether a state machine with the given applied index is far behind: it lacks entries that were
+// committed one to two election timeouts ago. A count of entries would not do, because their cost is unknown.
 func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.applyTarget.overdue, c.box.Commit())
 }
 
-// needsReplay reports whether this member's state machine is far behind its log. It works even before the member knows
-// the commit index. Entry 1 always counts as applied, because it is never a command.
+// needsReplay reports whether this member's state machine is far behind its log. It does not use the commit index,
+// which is unknown just after a start. It ignores entry 1, which is never a command.
 func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
-// peerReplays reports whether a follower's state machine is far behind, according to either the follower or this
-// leader. Only the follower knows whether it is still replaying the log that it had at startup. Only the leader knows
-// of committed entries that the follower has yet to receive. A follower that reports no applied index is assumed to
-// keep up.
+// peerReplays reports whether a follower's state machine is far behind. It combines two sources. The follower reports
+// whether it is still applying the log that it started with. The leader also checks the follower's applied index, if it
+// sends one, because the follower may not know how much is committed.
 func (c *Core) peerReplays(p *follower) bool {
 	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p)
 }
 
-// applyTarget is the index that a state machine should have applied by now. It trails the commit
-// index by one to two election timeouts. It begins at the end of the log that a member starts with,
-// because the age of those entries is not known.
+// applyTarget tracks how far a state machine must have applied the log in order not to count as lagging. The target is
+// the commit index of one to two election timeouts ago. At startup it is the last index of the stored log, because
+// those entries may be of any age.
 type applyTarget struct {
-	// overdue is the index that the state machine should have applied by now, provided that the entry is committed.
+	// overdue is the threshold for lag: a state machine is far behind if it has not applied the committed entries up to
+	// this index.
 	overdue raft.Index
 	// next is the index that the state machine should have applied by the time nextAt.
 	next   raft.Index
@@ -235,9 +237,9 @@ func (c *Core) transferToBetterVoter() {
 	}
 }
 
-// leadsBetter reports whether a voter should lead rather than this member. A lagging state machine counts against the
-// leader only while it replays entries of earlier terms. If it lags because of the load, the next leader's state
-// machine would lag too.
+// leadsBetter reports whether the follower p would be a better leader than this member. A leader's lagging state
+// machine is a reason only while it is still applying entries of earlier terms. Later lag is due to the load, which
+// would slow down any other leader too.
 func (c *Core) leadsBetter(p *follower) bool {
 	own, theirs, inherited := c.ranking().rank(c.o.ID), c.followerRank(p), c.leading.inherited
 	switch {

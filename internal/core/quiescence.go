@@ -72,8 +72,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	c.updateLiveness(links.TakeRecheck())
 }
 
-// updateLiveness updates this member from the state of the links between Hosts. recheck is true if a peer's Host
-// seems to have no record of the agreement to rely on Host heartbeats, which must then be confirmed.
+// updateLiveness updates this member's view of which peers are alive, from the heartbeats between Hosts. recheck is
+// true if a peer's Host may no longer list this group. The member must then check on its peers with a Raft heartbeat.
 func (c *Core) updateLiveness(recheck bool) {
 	switch {
 	case c.leading != nil:
@@ -150,8 +150,8 @@ func (c *Core) linksDeadline() time.Duration {
 	if c.leading != nil && c.leading.sleep.asleep {
 		at = c.leading.sleep.until
 	}
-	// The status lists peers of other groups that have recently sent messages. Wake up when such a record expires, to
-	// update the status.
+	// The member's status warns of recent messages from a different group with the same name. Wake up when such a
+	// warning expires, to remove it.
 	for _, m := range c.mismatches {
 		if end := m.heardAt + c.times.mismatch; end > c.now {
 			at = min(at, end)
@@ -172,18 +172,19 @@ func (c *Core) keepRevision(id raft.PeerID) {
 
 // The code below lets a follower rely on the heartbeats between Hosts instead of its leader's own.
 
-// leaderSupport is a follower's record of its agreement with the leader to rely on Host heartbeats.
+// leaderSupport is the state of a follower that monitors its leader through the heartbeats between their Hosts
+// (processes), instead of through Raft heartbeats.
 type leaderSupport struct {
 	// run is the random ID that the leader's Host drew at its start. It is 0 unless this follower relies on that Host's
 	// heartbeats.
 	run uint32
 	// round is the newest heartbeat round received.
 	round uint64
-	// recheck is set if the leader's Host seems to have no record that this follower relies on Host heartbeats. The
-	// leader's next heartbeat clears the flag.
+	// recheck is set if the leader's Host may no longer list this group, so that its heartbeats don't prove that the
+	// leader is running. The next Raft heartbeat from the leader clears the flag.
 	recheck bool
 
-	// agreed is set if this member agreed to sleep in its reply to the newest heartbeat.
+	// agreed is set if this follower's last heartbeat reply allowed the idle leader to stop sending heartbeats.
 	agreed bool
 	// last is the log's last index when the newest heartbeat arrived.
 	last raft.Index
@@ -191,8 +192,8 @@ type leaderSupport struct {
 	// heartbeatRequestDeadline.
 	requestAt time.Duration
 
-	// watching is set once brokenAt and resetAt are valid. They are the times of the last StreamBroken and StreamReset
-	// events on the leader's connection that this member has handled.
+	// watching is set once brokenAt and resetAt are initialized. Those fields hold when the leader's connection last
+	// broke or was reset, so that each such event is handled only once.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
@@ -209,13 +210,13 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
 		b.last, b.requestAt = c.tail.Last().Index, c.now
-		// Agree to stop the heartbeats only if the leader knows that this member has the whole log. Compare the
-		// incarnation (data directory ID) too, because a delayed heartbeat may date from before this member's disk was
-		// replaced.
+		// An idle leader may stop its heartbeats only if it knows that this follower has the whole log. So check the
+		// acknowledgement that the heartbeat echoes. It must have the current incarnation (data directory ID), or it
+		// may date from before a disk replacement.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
-			// This follower has not agreed to stop the heartbeats, so the leader should send more by itself. Wait
-			// longer before requesting one.
+			// This follower has not allowed the leader to stop its heartbeats, so more should arrive unasked. Wait
+			// longer before requesting a heartbeat.
 			b.requestAt += c.o.ElectionTimeout
 		}
 	}
@@ -245,17 +246,17 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 		}
 	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		// Suspect the leader only if its Host is down or has restarted. Otherwise the two Hosts merely disagree on
-		// which groups rely on their heartbeats, which is usually caused by another group.
+		// Suspect the leader only if its Host is down or has restarted. The other way to get here is a mismatch between
+		// the two Hosts' lists of groups, and that usually concerns some other group.
 		if !link.Live(b.run) {
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
 }
 
-// flushSupport checks whether the connection from the leader has broken or was reset, and tells the failure detector.
-// It runs after the messages that arrived before that event were handled. It also requests a heartbeat if this follower
-// needs one.
+// flushSupport tells the failure detector if the connection from the leader has broken or was reset. It must run after
+// the messages from that connection have been handled. It also asks the leader for a heartbeat if this follower needs
+// one.
 func (c *Core) flushSupport() {
 	b, link := &c.support, c.o.Links.To(c.leader)
 	switch {
@@ -275,9 +276,9 @@ func (c *Core) flushSupport() {
 	}
 }
 
-// heartbeatRequestDeadline returns when this follower should ask its leader for a heartbeat. An idle leader stops its
-// heartbeats once the followers agree, but it may have acted on an outdated reply. So a follower that does not agree
-// now must ask when the heartbeats stop.
+// heartbeatRequestDeadline returns when this follower should ask its leader for a heartbeat. An idle leader stops
+// sending heartbeats once all followers consent. A follower may have withdrawn its consent without the leader noticing,
+// so it must ask if it needs heartbeats and none arrive.
 func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
@@ -293,8 +294,9 @@ func (c *Core) heartbeatRequestDeadline() time.Duration {
 // leader, because the outcome of a command that is forwarded to a dead leader would be unknown.
 func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }
 
-// requestHeartbeats asks the voters for a heartbeat, if this member has no leader and can't campaign. Its leader may
-// be asleep. The request is an AskMembers, which every release understands.
+// requestHeartbeats asks all voters for a heartbeat, if this member knows no leader and can't campaign. The group may
+// have an idle leader that has stopped its heartbeats. The request is sent as an AskMembers message, because every
+// release understands that type.
 func (c *Core) requestHeartbeats() {
 	if c.o.Links == nil || c.removed() {
 		return
@@ -320,7 +322,8 @@ func (c *Core) leftOut() bool {
 
 // The code below lets a leader rely on the heartbeats between Hosts instead of its followers' replies.
 
-// followerSupport is a leader's record of its agreement with a follower to rely on Host heartbeats.
+// followerSupport is the state with which a leader monitors one follower through the heartbeats between their Hosts
+// (processes), instead of through Raft heartbeats.
 type followerSupport struct {
 	// run is the random ID that the follower's Host drew at its start. It is 0 unless the leader relies on that Host's
 	// heartbeats.
@@ -330,25 +333,28 @@ type followerSupport struct {
 	repliedAt time.Duration
 	// standalone is set if the follower does not run in a Host.
 	standalone bool
-	// needsHeartbeats is set if the follower would suspect this leader without regular heartbeats, because it does not
-	// rely on those between the Hosts.
+	// needsHeartbeats is set if the follower still needs regular Raft heartbeats, because it does not monitor this
+	// leader through the heartbeats between their Hosts.
 	needsHeartbeats bool
 
-	// unoffered is the last round whose heartbeat to this follower carried no offer to rely on Host heartbeats.
+	// unoffered is the last heartbeat round that was sent to this follower in the oldest format. Replies up to that
+	// round don't show whether the follower runs in a Host.
 	unoffered uint64
 	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
 	askedAt time.Duration
-	// agreed is the round in which the follower agreed to sleep, or 0.
+	// agreed is the heartbeat round in which the follower allowed the idle leader to stop sending heartbeats, or 0.
 	agreed uint64
-	// voidUpTo is the last heartbeat round whose replies don't count as agreeing to sleep.
+	// voidUpTo is a heartbeat round. The follower's consent to stop the heartbeats counts only if it comes in the reply
+	// to a later round.
 	voidUpTo uint64
-	// settled is set once the follower has answered a heartbeat that was sent after the leader last discarded its
-	// agreement to sleep.
+	// settled is false while the leader needs a fresh heartbeat reply from the follower. voidAgreement clears it, and
+	// the reply to a later heartbeat sets it.
 	settled bool
 
 	// live is set if the follower's Host is up, and has not restarted since the follower's last reply.
 	live bool
-	// absent is set if the follower is down or silent, so that the group may sleep without it.
+	// absent is set if the follower is down or does not answer. An idle leader may then stop its heartbeats without
+	// this follower's consent.
 	absent bool
 	// probedAt is when the follower was last sent a heartbeat.
 	probedAt time.Duration
@@ -357,8 +363,8 @@ type followerSupport struct {
 	deliveringAt time.Duration
 }
 
-// voidAgreement discards the follower's agreement to sleep. A new agreement must come from a round after the given
-// one.
+// voidAgreement discards the follower's consent to stop the heartbeats of the idle group. The follower can consent
+// again in its reply to a heartbeat round after the given one.
 func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
@@ -378,7 +384,8 @@ func (c *Core) offerSupport(p *follower) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
 }
 
-// noteSupport records whether a follower's heartbeat reply agrees to rely on Host heartbeats, and to sleep.
+// noteSupport records two things from a follower's heartbeat reply: whether the follower monitors the leader through
+// the heartbeats between their Hosts, and whether it allows the idle leader to stop the Raft heartbeats.
 func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	if c.o.Links == nil {
 		return
@@ -408,14 +415,15 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// Host heartbeats stand in for the follower's replies only if no heartbeat is unanswered, and the follower has not
-	// lost its log. To restore such a follower's vote, the leader needs real replies, which identify the new data
-	// directory.
+	// hostAnswers is true if heartbeats from the follower's Host may count as replies from the follower itself. They
+	// don't while a Raft heartbeat is unanswered. Nor do they if the follower has lost its log, because the leader
+	// needs the data directory ID in a real reply to restore its vote.
 	hostAnswers := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && hostAnswers && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
-	// The follower's own reply overrides older information that its Host is down or has restarted.
+	// changed is true if the follower's Host went up, went down or restarted after the follower's last reply. An
+	// earlier event is ignored, because the reply proves that the follower was running afterwards.
 	changed := link.Since >= b.repliedAt
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
 	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
@@ -442,8 +450,8 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	// If the follower's last reply and its Host disagree on whether the disk is full, keep sending heartbeats to get a
-	// newer reply. A leader that went to sleep now would never get one.
+	// Both the follower's replies and its Host's heartbeats say whether its disk is full. If they disagree, the last
+	// reply may be outdated, so keep sending Raft heartbeats to get a new one, even if the group is idle.
 	if p.DiskFull != link.DiskFull {
 		b.voidAgreement(c.leading.round)
 	}
@@ -470,8 +478,8 @@ func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	}
 }
 
-// allRelyOnHosts reports whether every running follower relies on Host heartbeats, so that none needs frequent
-// heartbeats from this leader.
+// allRelyOnHosts reports whether every running follower monitors this leader through the heartbeats between their
+// Hosts, so that none needs frequent Raft heartbeats.
 func (c *Core) allRelyOnHosts() bool {
 	return !slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		b := &p.support
@@ -480,22 +488,24 @@ func (c *Core) allRelyOnHosts() bool {
 	})
 }
 
-// answerHeartbeatRequest sends a heartbeat to a follower that was considered down, and has called requestHeartbeats.
+// answerHeartbeatRequest schedules a heartbeat for a follower that has asked for one, if the leader believed that
+// follower to be down.
 func (c *Core) answerHeartbeatRequest(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil && p.support.absent {
 		c.planHeartbeat(from)
 	}
 }
 
-// onHeartbeatRequest discards a follower's agreement to sleep, because the follower is waiting for this leader.
+// onHeartbeatRequest handles a follower's request for a heartbeat. The request cancels the follower's earlier consent
+// to stop the heartbeats of the idle group.
 func (c *Core) onHeartbeatRequest(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil {
 		p.support.voidAgreement(c.leading.round)
 	}
 }
 
-// planHeartbeat plans a heartbeat for a follower that has lost this leader, or was found at a new
-// address. In a Host the next round may be far away.
+// planHeartbeat schedules an immediate heartbeat for a follower that has lost contact with this leader, or was found at
+// a new address. Only a leader in a Host needs that, because its regular heartbeats may be rare or stopped.
 func (c *Core) planHeartbeat(id raft.PeerID) {
 	if c.o.Links != nil && c.leading != nil {
 		c.onHello(id)
@@ -514,12 +524,13 @@ func (c *Core) planHeartbeat(id raft.PeerID) {
 type sleep struct {
 	// usedAt is when the leader last had work.
 	usedAt time.Duration
-	// offered is the first heartbeat round of the current idle period that asked the followers to sleep, or 0.
+	// offered is the heartbeat round in which the idle leader first proposed to stop the heartbeats. It is reset to 0
+	// when the leader has work.
 	offered uint64
 	asleep  bool
 	// until is when the sleeping leader must next be woken.
 	until time.Duration
-	// sleptAt is when the leader last slept or deferred a round.
+	// sleptAt is the last time at which the leader's heartbeats were stopped or postponed for lack of work.
 	sleptAt time.Duration
 }
 
@@ -538,13 +549,15 @@ func (c *Core) idle() bool {
 		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && !c.needsRounds()
 }
 
-// needsRounds reports whether this member needs heartbeats in order to request a snapshot or to report metadata.
+// needsRounds reports whether this member needs the leader's heartbeats to continue. It does if it must request a
+// snapshot or report metadata, because it sends both in response to a heartbeat.
 func (c *Core) needsRounds() bool {
 	conf := c.configuration()
 	return c.lacksState() || conf.Life != 0 && c.metadata.Waits(c.now, conf) || c.schemaNews() != ""
 }
 
-// busyLeading reports whether this leader does something that needs frequent rounds.
+// busyLeading reports whether this leader needs heartbeats at the full rate, for example during a membership change or
+// a leadership transfer.
 func (c *Core) busyLeading() bool {
 	l := c.leading
 	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.workWantsLease ||
@@ -580,8 +593,9 @@ func (c *Core) relaxed() bool {
 	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
 }
 
-// relaxedInterval returns the heartbeat interval while followers rely on Host heartbeats. With leases it is shorter,
-// because a lease must survive one lost round.
+// relaxedInterval returns the longer heartbeat interval that a leader uses while the heartbeats between Hosts take care
+// of failure detection. With lease reads the interval is about half as long, so that the lease survives one lost
+// heartbeat.
 func (c *Core) relaxedInterval() time.Duration {
 	if c.o.LeaseReads {
 		return max(c.times.relaxed/2, c.o.HeartbeatInterval)
@@ -598,7 +612,8 @@ func (c *Core) needsHeartbeats(p *follower) bool {
 		c.voteStatus(p.ID).suspended()
 }
 
-// maySleep reports whether the followers' state allows an idle leader to sleep.
+// maySleep reports whether an idle leader may stop its heartbeats. Every running follower must be up to date and have
+// consented, and a quorum must be live.
 func (c *Core) maySleep() bool {
 	offered := c.leading.sleep.offered
 	objects := func(p *follower) bool {
@@ -617,8 +632,8 @@ func (c *Core) autoTransferAt() time.Duration {
 	return never
 }
 
-// paceRounds decides whether this leader sleeps, defers its next heartbeat round or is awake, and schedules that
-// round.
+// paceRounds schedules the leader's next heartbeat round. Heartbeats stop if the group is idle, are postponed if
+// nothing waits for them, and otherwise follow the regular interval.
 func (c *Core) paceRounds() {
 	l := c.leading
 	s := &l.sleep
@@ -634,7 +649,8 @@ func (c *Core) paceRounds() {
 	}
 	if slept {
 		c.planDeferredRound()
-		// The leader has woken although it has no work, so a follower must need something. Send heartbeats soon.
+		// The group is still idle, so the leader has left quiescence because a follower needs something. Send
+		// heartbeats soon.
 		if s.offered != 0 {
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
@@ -650,9 +666,8 @@ func (c *Core) paceRounds() {
 	l.checkAt = l.heartbeatAt
 }
 
-// verificationAt returns when a sleeping leader must wake for the periodic comparison of the members' states. An
-// overdue comparison needs no timer: the leader sleeps past it only while its Host postpones comparisons, and the Host
-// wakes it afterwards.
+// verificationAt returns when an idle leader must wake to start the periodic comparison of the members' state machines.
+// It sets no timer for an overdue comparison. That one was postponed by the Host, which will wake the leader itself.
 func (c *Core) verificationAt() time.Duration {
 	if at := c.scheduledComparison(); at > c.now && c.configuration().Life != 0 {
 		return at
@@ -660,9 +675,9 @@ func (c *Core) verificationAt() time.Duration {
 	return never
 }
 
-// clockReviewAt returns when a sleeping leader must wake to recheck a clock that seems wrong. A slow heartbeat reply
-// can make a follower's clock look wrong, and a sleeping leader gets no further replies. So it takes a new reading from
-// the next heartbeat of the follower's Host.
+// clockReviewAt returns when an idle leader must wake to measure a follower's wall clock again. A delayed heartbeat
+// reply can make that clock look wrong, and an idle leader gets no further replies that would correct the error. On
+// waking, it reads the clock from a heartbeat of the follower's Host.
 func (c *Core) clockReviewAt() time.Duration {
 	byReply := func(p *follower) bool {
 		return p.support.live && c.o.Links.To(p.ID).HeardAt <= p.support.repliedAt
@@ -686,7 +701,8 @@ func (c *Core) probeAbsent() time.Duration {
 			}
 			next = min(next, c.probeAt(p))
 			if at := p.LastReply + SilentAfter*c.o.ElectionTimeout + 1; at > c.now {
-				// Also wake up when the follower begins to count as silent, to update the status.
+				// Also wake up when the follower has not replied for SilentAfter election timeouts, so that the
+				// leader's status can report that.
 				next = min(next, at)
 			}
 		}
@@ -709,16 +725,15 @@ func (c *Core) probeAt(p *follower) time.Duration {
 	}
 }
 
-// The cost of a group in a Host should depend on its writes, not on time. Once every entry is acknowledged, a heartbeat
-// round has no lost messages to detect. It only collects the followers' applied indexes, and asks whether an idle group
-// may sleep. So the leader defers the round until several writes share its cost.
+// The code below postpones heartbeats in a group with few writes, so that a Host's cost per group depends on the number
+// of writes. Once every entry is acknowledged, heartbeats are not urgent. They only collect the followers' applied
+// indexes, and propose quiescence. So the leader sends one round for every few writes.
 //
-// Followers need not be told. They detect failures through the heartbeats between Hosts, and the longest deferral ends
-// before a follower of any release would request a heartbeat.
+// Followers need not be told, because they detect failures through the heartbeats between Hosts. The delay is always
+// shorter than the time after which a follower, even of an older release, would ask for a heartbeat.
 
-// writesPerRound is how many writes should share the cost of one heartbeat round when a leader defers its heartbeats.
-// Above about eight writes per election timeout more writes share a round, because deferred rounds have a minimum
-// interval (times.relaxed).
+// writesPerRound sets the heartbeat rate of a lightly loaded group in a Host: one round for about this many writes.
+// However high the write rate, the rounds stay about times.relaxed apart.
 const writesPerRound = 4
 
 // deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
@@ -732,8 +747,8 @@ type deferral struct {
 	// active is set while the leader defers its next heartbeat round.
 	active bool
 
-	// told is the commit index at the last regular heartbeat round. owed is the commit index at the round before that.
-	// A member that keeps up has applied the entries up to owed.
+	// told and owed are the commit indexes at the last and the second-to-last regular heartbeat round. A member counts
+	// as lagging if its applied index is below owed.
 	told, owed raft.Index
 }
 
@@ -749,23 +764,23 @@ func (c *Core) notePause(pause time.Duration) {
 	}
 }
 
-// deferredInterval returns how long the leader may defer a heartbeat round: about the time that writesPerRound writes
-// take at the recent rate, within fixed limits. After an isolated write it returns the minimum, because no further
-// write is expected.
+// deferredInterval returns the heartbeat interval of a lightly loaded group. It is writesPerRound times the recent gap
+// between writes, within fixed limits. After an isolated write it is the minimum, because there is no further write to
+// wait for.
 func (c *Core) deferredInterval() time.Duration {
 	return max(min(writesPerRound*c.leading.deferral.pauses.at(c.now), c.times.maxDeferral), c.times.relaxed)
 }
 
-// planDeferredRound sets the latest time for the next heartbeat round. It rounds that time down to a multiple of the
-// heartbeat interval, so that the heartbeats of many groups share packets and threads wake less often. It is called
-// with each regular round, and when this leader wakes.
+// planDeferredRound sets how long a lightly loaded leader may postpone its next heartbeat round. The deadline is
+// aligned to a multiple of the heartbeat interval, so that the heartbeats of many groups share packets and thread
+// wake-ups.
 func (c *Core) planDeferredRound() {
 	end := c.now + c.deferredInterval() + min(c.hosted.lag, c.o.ElectionTimeout)
 	c.leading.deferral.until = end.Truncate(c.o.HeartbeatInterval)
 }
 
-// noteRound records the commit index at the start of a regular heartbeat round, and plans how long the next round may
-// be deferred.
+// noteRound is called at the start of a regular heartbeat round. It saves the commit index, by which lagging members
+// are detected later, and sets the deadline for the next round.
 func (c *Core) noteRound() {
 	r := &c.leading.deferral
 	r.owed, r.told = r.told, c.box.Commit()
@@ -789,9 +804,9 @@ func (c *Core) mayDeferRound() bool {
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
-// skippedRoundsSince reports whether this leader has left out heartbeats since a follower's last reply. If so, the old
-// applied index in that reply is no sign of lag, because the leader leaves out heartbeats only while its followers keep
-// up.
+// skippedRoundsSince reports whether this leader has stopped or postponed its heartbeats since a follower's last reply.
+// The applied index in that reply is then outdated, and must not be taken for lag. Heartbeats are skipped only while
+// the followers keep up.
 func (c *Core) skippedRoundsSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
@@ -800,8 +815,8 @@ func (c *Core) skippedRoundsSince(p *follower) bool {
 // and retries would make the queues longer still. So in a Host, timeouts grow with the queueing delay that the Hosts
 // report in their heartbeats.
 
-// lagMargin is the number of queues in which a request and its reply may wait: one for the event loop and one for the
-// disk, in each of the two processes.
+// lagMargin is the factor by which the measured queueing delay extends a timeout. A request and its reply may wait in
+// four queues: the event loop and the disk of each of the two processes.
 const lagMargin = 4
 
 // slack returns how much longer than usual a reply may take under the current load.
@@ -813,9 +828,9 @@ func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// sparesHeartbeat reports whether a regular heartbeat round can skip a follower. No follower is skipped while anything
-// waits for the round. Otherwise the round skips a follower that is down or already asleep. It also skips a follower
-// whose last heartbeat is probably still in a queue.
+// sparesHeartbeat reports whether a regular heartbeat round can skip a follower. It can if the follower is down, has
+// already consented to stop the heartbeats, or probably still has the previous heartbeat in a queue. No follower is
+// skipped while a read or another operation needs the replies.
 func (c *Core) sparesHeartbeat(p *follower) bool {
 	if c.o.Links == nil || c.pendingReads() > 0 || c.busyLeading() {
 		return false

@@ -25,9 +25,9 @@ import (
 // its own configuration says (thesis §4.1). The paper has a reason: this member may be behind, and not know the
 // present voters. The second half of this file handles that case.
 //
-// A member that never had a leader has nothing to lose, and follows any leader. It is waiting to be added, or its
-// disk was replaced and its initial peer list is out of date. A former sole voter that has lost its disk also follows
-// any leader until the log names another voter, because it has nobody to ask and no vote yet.
+// Two kinds of member follow any leader. One has never had a leader, and so has no data to protect: it is waiting to be
+// added, or its disk was replaced. The other has lost its disk, and the part of the log that it has received so far
+// lists it as the only voter, so it has nobody to ask.
 
 // authorize reports whether the sender of a message may send it in its term. If not, the message is
 // refused. A message of an earlier term passes: it changes nothing, and is answered with the
@@ -61,7 +61,8 @@ func (c *Core) authorize(m *raft.Message) bool {
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {
-		// Raise the term only as far as one message may. Further messages from the sender close the rest of the gap.
+		// The message's term is too far ahead, so advance only by the maximum step. If the term is genuine, further
+		// messages from the sender close the gap.
 		c.becomeFollower(reach, "", errHigherTerm)
 		return c.dropMessage(m.From, "its term is too far above the current one")
 	}
@@ -78,17 +79,19 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 }
 
 const (
-	// These limits keep a faulty message from using up the range of terms, which ends at 1<<62 in package transport. A
-	// voter's message may raise the term freely up to enoughTerms+maxTermStep. Above that, and for non-voters, one
-	// message raises it by at most maxTermStep, which is more than [Core.ResetPeers] skips. A member that is further
-	// behind catches up over several messages, so it is never locked out.
+	// These limits keep a faulty message from exhausting the terms, which end at 1<<62 (package transport). A voter's
+	// message may raise the term to any value up to enoughTerms+maxTermStep. Beyond that value, or from a non-voter,
+	// one message raises the term by at most maxTermStep. A member that is further behind catches up over several
+	// messages. maxTermStep exceeds the jump in the term that [Core.ResetPeers] causes.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
 // knownVoter reports whether a peer is a voter in the newest known configuration. Voters of the last committed
-// configuration count too, because an uncommitted change may be rolled back. They don't count if several changes lie in
-// between. That happens after a restart, when the commit index is out of date, and those voters may be long removed.
+// configuration count too, because an uncommitted change may be rolled back.
+//
+// The exception is a committed configuration that is several membership changes old. The commit index is then merely
+// out of date after a restart, and those voters may have been removed long ago.
 func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
 	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
@@ -138,26 +141,25 @@ func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 // know as a voter. It may be a removed member that lies, or a voter that was added while this
 // member was away. So this member asks the voters that it knows, and one of three things happens:
 //
-//   - One of them has a newer configuration. Its voters count as voters here until the log has
-//     caught up, which confirms the peer if it is one of them.
-//   - They disprove the claim: one of them follows a leader, or a quorum has nothing newer. Then
-//     the group does not need the peer, and it stays refused.
-//   - Neither happens within times.peerCheck. Then the peer is accepted, as Raft accepts any
-//     candidate: it and this member may be the only majority that is left. Fewer than a quorum
-//     disprove nothing, because they may all have missed the same change.
+//   - A voter sends a newer configuration. This member accepts the voters in that configuration, which may include the
+//     peer, until its own log has caught up.
+//   - A voter follows a leader, or a quorum has no newer configuration. The group then does not need the peer, which
+//     stays refused. Fewer answers are not enough, because those voters may all have missed the same change.
+//   - Neither happens within times.peerCheck. The peer is then accepted, as in plain Raft, because there may be no
+//     majority without it. With Options.StrictMembership an operator must confirm the peer, unless this member's vote
+//     has never counted.
 //
 // After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
-// With Options.StrictMembership the last case needs an operator, unless this member has nothing to lose.
 
 // peerCheck is the state of asking the known voters about a leader or candidate that is not in this member's
 // configuration. It is reset when a leader is heard, or when the answers show that the group does not need the unknown
 // peer.
 type peerCheck struct {
 	asked bool
-	// waited is how long this member has waited for the known voters to answer. It counts only the time in which
-	// unknown peers kept claiming to lead or asking for votes.
+	// waited is how long this member has waited for the known voters to say whether an unknown leader or candidate is a
+	// member. It advances only while unknown peers keep sending requests.
 	waited time.Duration
-	// answered lists the voters that have their data, and have sent their configuration.
+	// answered lists the voters that have replied with their configuration. It omits voters whose disk was replaced.
 	answered []raft.PeerID
 }
 
@@ -167,8 +169,8 @@ type toldConfiguration struct {
 	term raft.Term
 }
 
-// configurationID returns the term and index of the current configuration's entry. Every term begins with a
-// configuration, so the newest one has the term of the last entry.
+// configurationID returns the term and index of the newest configuration entry. Every leader begins its term by
+// appending a configuration, so that entry always has the same term as the log's last entry.
 func (c *Core) configurationID() raft.LogID {
 	return raft.LogID{Term: c.tail.Last().Term, Index: c.configuration().Index}
 }
@@ -183,8 +185,8 @@ func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
 	return c.configuration(), own
 }
 
-// acceptsUnknownPeer reports whether the known voters have not answered in time, so that a peer
-// outside the configuration may lead, or ask for a vote.
+// acceptsUnknownPeer reports whether a peer outside the configuration is accepted as a leader or candidate anyway. That
+// happens only after this member has asked the known voters about the peer, and too few have answered in time.
 func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	if c.peerCheck.waited < c.times.peerCheck || c.heardLately() || c.predatesRecovery(id) {
 		return false
@@ -205,8 +207,8 @@ func (c *Core) neverVoted() bool {
 	return c.newestConfiguration(listed) == nil
 }
 
-// namedByOperator reports whether this member was started with a newer list of peers, in which a
-// peer is a new voter.
+// namedByOperator reports whether the operator has vouched for an unknown peer, by restarting this member with an
+// updated Options.Peers that lists the peer as a voter. A former voter does not qualify.
 func (c *Core) namedByOperator(id raft.PeerID) bool {
 	given := &c.o.Peers
 	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
@@ -249,8 +251,9 @@ func (c *Core) askMembers() {
 	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
-	// Count the time since the last request as time spent waiting for the voters, but at most two election timeouts. A
-	// longer interval means that this process was paused, or that no unknown peer sent anything meanwhile.
+	// The voters were asked before, so add the time since then to the total wait for their answers. Add at most two
+	// election timeouts. In a longer gap this member was not asking, because it was paused or the unknown peer was
+	// silent.
 	case d.asked:
 		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
 	default:
@@ -259,7 +262,8 @@ func (c *Core) askMembers() {
 	c.askedAt = max(c.now, 1)
 	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
 	newest, _ := c.newestKnown()
-	for _, p := range newest.Voters { // voters of a newer configuration may know more
+	// If a peer has sent a newer configuration, ask its voters too. They may know of an even newer one.
+	for _, p := range newest.Voters {
 		if p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
 			c.send(p.ID, question)
 		}
@@ -289,8 +293,8 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	}
 	_, known := c.newestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
-	// An older release does not send its last entry, so the configuration's term is unknown. A configuration with a
-	// lower index may then be older or newer, and is ignored.
+	// The sender runs an older release, which does not send the term of its configuration, so compare by index alone.
+	// Ignore an answer with a lower index, because without the term it could be either older or newer.
 	if b.Last.Index == 0 {
 		if sent.Term = known.Term; sent.Less(known) {
 			return
@@ -302,9 +306,9 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
-// countAnswer records that a voter has answered this member's question about an unknown leader or candidate. The
-// inquiry ends, and the unknown peer stays refused, if the voter has a leader (led is true), or if a quorum knows no
-// newer configuration.
+// countAnswer records a voter's answer about a leader or candidate that is missing from this member's configuration. If
+// the voter has a leader (led is true), or a quorum knows no newer configuration, the group does not need the unknown
+// peer. This member then resets its wait for answers, and keeps refusing the peer.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	d := &c.peerCheck
 	newest, _ := c.newestKnown()

@@ -37,8 +37,8 @@ func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 // [clock.Wall.Tolerance].
 func (c *Core) ClockTolerance() time.Duration { return c.wall.Tolerance() }
 
-// AppliedTime reports the latest time that the state machine has seen, be it in an entry, a
-// snapshot or a backup.
+// AppliedTime tells the core the latest timestamp that the state machine has applied, from an entry, a snapshot or a
+// backup.
 func (c *Core) AppliedTime(now time.Duration, t time.Time) {
 	c.advance(now)
 	c.clocks.Applied(now, t)
@@ -58,7 +58,7 @@ func (c *Core) entryTime() time.Time {
 	return agreed.EntryTime()
 }
 
-// reportWallClock adds this member's wall clock to the messages that carry it.
+// reportWallClock adds this member's wall clock time to an outgoing vote reply or heartbeat reply.
 func (c *Core) reportWallClock(body raft.Body) {
 	if c.wall.OffsetSinceJump() == 0 || c.revision() == envelope.Revision0 {
 		return
@@ -73,8 +73,8 @@ func (c *Core) reportWallClock(body raft.Body) {
 	}
 }
 
-// learnWallClock stores the wall clock reading in m. It runs before a vote is counted, because the first entry of a
-// term needs a timestamp too.
+// learnWallClock stores the sender's wall clock time from m. It must run before a vote in m is counted. That vote may
+// make this member the leader, which needs the voters' clocks to timestamp its first entry.
 func (c *Core) learnWallClock(m *raft.Message) {
 	switch b := m.Body.(type) {
 	case *message.RequestVoteReply:
@@ -99,7 +99,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	c.clocks.Read(c.now, from, wall)
 }
 
-// keepHostReading replaces the reading of a peer's clock by the one in its last Host heartbeat.
+// keepHostReading updates the stored wall clock time of a peer from the last heartbeat that the peer's Host has sent.
 func (c *Core) keepHostReading(from raft.PeerID, link *liveness.Link) {
 	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
 		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))
