@@ -28,7 +28,8 @@ type Book struct {
 type learned struct {
 	peer raft.PeerID
 	addr string
-	// current is the index of the newest configuration whose address for the peer is overridden by addr, or 0.
+	// current is a configuration index. addr takes precedence over the peer's address in all configurations up to that
+	// index. If it is 0, the configuration always takes precedence.
 	current raft.Index
 }
 
@@ -41,9 +42,9 @@ type relocation struct {
 // MaxLearned bounds the addresses that are remembered. The oldest one goes first.
 const MaxLearned = 16
 
-// Learn stores the address that a peer gave for itself. The address overrides the configurations up to the index in the
-// parameter current. Pass the index of this member's configuration if the peer's log is at least as new as this
-// member's, and 0 otherwise.
+// Learn stores the address that a peer gave for itself. If the peer's log is at least as new as this member's, set
+// current to the index of this member's configuration. addr then takes precedence until a later configuration arrives.
+// Otherwise set current to 0, and the configuration keeps precedence.
 func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	if addr == "" {
 		return
@@ -125,7 +126,8 @@ func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
 // Route is a peer's address, and the return address for its reply.
 type Route struct{ There, Back string }
 
-// ID names a route in a message. It is never 0.
+// ID returns a nonzero hash of the route's two addresses and salt. A probe message carries the ID and the reply echoes
+// it, so the sender learns which addresses worked.
 func (r Route) ID(salt uint64) uint64 {
 	return salt<<33 | 1<<32 | uint64(raft.Checksum([]byte(r.There+" "+r.Back)))
 }
