@@ -19,12 +19,12 @@ import (
 //   - If the log's timestamps are already in the future, new timestamps continue from there, a little slower than real
 //     time, until the wall clocks have caught up.
 //
-// Both rules affect only the leader's choice, so members of every release apply the same timestamps.
+// Only the leader uses these rules. Followers, including those of older releases, just apply the timestamps in the log.
 type Group struct {
-	// peers holds each peer's clock reading, dated by its arrival, so that a slow message never makes a clock seem
-	// ahead.
+	// peers holds the wall clock time that each peer last reported. The time in transit is not added, so a slow message
+	// can make a clock seem behind, but never ahead.
 	peers map[raft.PeerID]reading
-	// log is the latest time that the state machine has seen, or zero.
+	// log is the latest entry timestamp that the state machine has applied, or zero.
 	log reading
 }
 
@@ -42,7 +42,8 @@ type reading struct {
 // shows extrapolates the clock reading r to the monotonic time now.
 func (r reading) shows(now time.Duration) time.Time { return r.shown.Add(now - r.at) }
 
-// Applied records the latest time that the state machine has seen.
+// Applied records that the state machine has applied data with the timestamp t. New entries never get an earlier
+// timestamp.
 func (g *Group) Applied(now time.Duration, t time.Time) {
 	if t.After(g.earliest(now)) {
 		g.log = reading{t, now}
@@ -87,16 +88,18 @@ type Agreement struct {
 	maxSkew time.Duration
 }
 
-// Agreement computes the median of this member's clock and the known clocks of the other voters. With an even number
-// of clocks there are two middle values. Agreement takes the later value, unless that value is well ahead of the
-// latest time in the log: a timestamp that is too early can be corrected, but one that is too late can't. maxDelay is
-// the longest time by which a clock reading may have been delayed.
+// Agreement computes the median of this member's wall clock and the known clocks of the other voters. maxDelay is the
+// longest time that a clock reading may have been in transit.
+//
+// Of two middle values it takes the later one, unless that is far ahead of the log's latest timestamp. It then takes
+// the earlier one, because the log's time can later be moved forward, but never back.
 func (g *Group) Agreement(
 	now time.Duration, own time.Time, conf *raft.Configuration, maxDelay time.Duration,
 ) Agreement {
 	var stack [9]time.Time
 	clocks := append(stack[:0], own)
-	for id, r := range g.peers { // order: the clocks are sorted below
+	// order: map iteration order does not matter, because the clocks are sorted below.
+	for id, r := range g.peers {
 		if conf.IsVoter(id) {
 			clocks = append(clocks, r.shows(now))
 		}
@@ -137,8 +140,8 @@ func (a *Agreement) LogAhead() time.Duration {
 	return 0
 }
 
-// EntryTime returns the timestamp for the entries that a leader appends now. The result never encodes as 0, which means
-// "no timestamp", so the header of every new entry has the same size, [raft.FrameHead].
+// EntryTime returns the timestamp for the entries that a leader appends now. It never returns a time that encodes as 0
+// ("no timestamp"), because the header of every new entry must have its full size, [raft.FrameHead].
 func (a *Agreement) EntryTime() time.Time {
 	at := a.own
 	if a.OwnSkew() != 0 {

@@ -47,13 +47,14 @@ func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 	return true
 }
 
-// driftSteps limits how fast the wall clock may drift from the monotonic clock without eventually counting as a jump.
-// Drift is corrected by Tolerance/driftSteps at most once per election timeout, and so at most once per lease. By
-// default that allows 1,500 ppm, three times NTP's maximum correction.
+// driftSteps sets how much slow drift between the wall clock and the monotonic clock is ignored: Tolerance/driftSteps
+// per election timeout, which is the length of a lease. Faster drift accumulates, and eventually counts as a clock
+// jump. By default the limit is 1,500 ppm, three times NTP's maximum correction.
 const driftSteps = 16
 
-// followDrift keeps a small difference between the rates of the two clocks from adding up to what
-// looks like a jump. Some systems adjust the rate of the wall clock alone.
+// followDrift moves the expected offset between the wall clock and the monotonic clock a small step toward the measured
+// offset. On some systems the two clocks run at slightly different rates, and the difference would otherwise add up
+// until it looks like a clock jump.
 func (w *Wall) followDrift(now time.Duration) {
 	step, apart := int64(w.Tolerance()/driftSteps), w.offset-w.steady
 	if max(apart, -apart) >= step && now-w.driftedAt >= w.shortestTimeout {
