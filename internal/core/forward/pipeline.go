@@ -28,8 +28,9 @@ const (
 	notDue = time.Duration(math.MaxInt64)
 )
 
-// AfterPause returns when the next request may be sent, given the send times of the oldest and newest requests in
-// flight. Their difference approximates the round trip, so the pauses also grow while a peer is silent.
+// AfterPause returns when the next pipelined request may be sent. oldest and newest are the send times of the first and
+// last unanswered requests. The pause is a fraction of the time between them, which is normally about one round trip.
+// So the pause grows while the peer does not answer.
 func AfterPause(oldest, newest time.Duration) time.Duration {
 	return newest + max(MinPause, (newest-oldest)/pausesPerTrip)
 }

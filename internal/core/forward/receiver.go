@@ -36,8 +36,8 @@ var (
 	ErrTooManySenders = errors.New("too many processes have forwarded commands in this term")
 )
 
-// add records the last batch number in each of the given lists of replies, so that duplicate batches are still detected
-// after the replies are discarded.
+// add records the number of the last batch that was appended from each of a follower's processes. The leader can then
+// discard its cached replies (starts), and still detect duplicate batches.
 func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 	if *p == nil {
 		*p = pastSenders{}
@@ -52,8 +52,9 @@ func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 // returns nil if the batch has to wait.
 type Append func(from raft.PeerID, b *message.Propose) *message.ProposeReply
 
-// Receive handles a member's batch, or a query about a batch, which has no commands. It returns a reply if the batch
-// was answered before, or was lost. New batches are appended in sequence order.
+// Receive handles a batch of commands that a follower has forwarded, and appends new batches in sequence order. A
+// message without commands asks whether an earlier batch has arrived. Receive returns the cached reply if the batch was
+// already appended, and a reply without results if the batch in question never arrived.
 func (r *Receiver) Receive(
 	from raft.PeerID, b *message.Propose, conf *raft.Configuration, windowBytes int, log Append,
 ) (*message.ProposeReply, error) {
@@ -98,8 +99,8 @@ func (r *Receiver) take(m *member, log Append) (took bool) {
 	}
 }
 
-// TakeWaiting appends the waiting batches that the leader can accept now. The member that goes first rotates, because
-// one member's window may use up the leader's capacity.
+// TakeWaiting appends the queued batches for which the leader now has capacity. Followers take turns at going first,
+// because the batches of a single follower could use up all capacity.
 func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 	first := -1
 	for i, m := range r.members {
@@ -126,9 +127,9 @@ func (r *Receiver) Idle() bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return len(m.waiting) > 0 })
 }
 
-// member returns the record of a member's batches, and creates the record if necessary. A removed member may return
-// and ask for its replies. So the records of removed members are dropped only when there are twice as many records as
-// members.
+// member returns the record of a follower's forwarded batches, and creates it if necessary. Records of removed members
+// are kept until there are twice as many records as members, because a member may be added again and ask about its
+// earlier batches.
 func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 	if at := slices.IndexFunc(r.members, func(m *member) bool { return m.id == id }); at >= 0 {
 		return r.members[at]
@@ -183,8 +184,8 @@ type member struct {
 // still ask for, and is never empty.
 type batchReplies []keptReply
 
-// MaxStarts limits how many lists of replies a leader keeps for one follower. Each restart of the follower begins a new
-// list.
+// MaxStarts limits the leader's cache of replies to forwarded batches. For each follower, the cache covers at most this
+// many starts of the follower's process.
 const MaxStarts = 64
 
 // maxUnanswered limits the total number of commands in the replies that a leader keeps for one Sender. Beyond the
@@ -192,8 +193,8 @@ const MaxStarts = 64
 // commands pending.
 const maxUnanswered = 1 << 16
 
-// start returns a sender's position in starts, and the number of its last appended batch. It returns -1 and 0 for an
-// unknown sender.
+// start looks up a follower process by its random ID, sender. It returns the index of that process's cached replies in
+// m.starts, and the number of its last appended batch. It returns -1 and 0 if the process is unknown.
 func (m *member) start(sender uint64) (at int, taken uint64) {
 	for i, list := range slices.Backward(m.starts) {
 		if last := list[len(list)-1]; last.Sender == sender {
@@ -209,8 +210,8 @@ func (m *member) isNext(b *message.Propose) bool {
 	return b.Unanswered == 0 || b.Seq == taken+1
 }
 
-// hold queues a batch. If the queue exceeds one window, the newest batches are dropped, and the follower resends
-// them.
+// hold queues a forwarded batch until the leader can append it. If the queue exceeds windowBytes or MaxInFlight
+// batches, the newest batches are dropped, and the follower resends them later.
 func (m *member) hold(b *message.Propose, windowBytes int) {
 	m.waiting = append(slices.DeleteFunc(m.waiting, func(w *message.Propose) bool {
 		return w.Sender != b.Sender || w.Seq == b.Seq || w.Seq < b.Oldest()
@@ -225,8 +226,8 @@ func (m *member) hold(b *message.Propose, windowBytes int) {
 	m.waiting = slices.Delete(m.waiting, n, len(m.waiting))
 }
 
-// holds reports whether the queried batch is queued, and will be answered without being resent. It is false if the
-// batch waits for an earlier batch that the follower no longer has.
+// holds reports whether the batch that a follower asks about is in the leader's queue, so that it need not be resent. A
+// batch does not count if it is stuck behind a missing batch that the follower will never resend.
 func (m *member) holds(asked *message.Propose) bool {
 	return slices.ContainsFunc(m.waiting, func(w *message.Propose) bool {
 		return w.Sender == asked.Sender && w.Seq == asked.Seq && (asked.Unanswered > 0 || m.isNext(w))

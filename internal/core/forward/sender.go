@@ -10,12 +10,12 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Sender holds the commands that a follower forwards to one leader. Several batches may be in flight, unless the
-// leader's release remembers only one.
+// Sender holds the commands that a follower forwards to one leader. Several batches may be in flight, unless the leader
+// runs an old release without pipelining.
 //
-// If a reply is overdue, the follower asks whether the leader has the batch. That query has no commands, and travels
-// behind the batch on the same stream. The batch is resent only if the leader lacks it, because on a slow link each
-// copy would take as long as the first.
+// If a reply is overdue, the follower does not resend the batch at once, because that would further delay a slow link.
+// It first asks whether the batch has arrived. The query follows the batch on the same stream, so it can't overtake it.
+// The batch is resent only if the leader lacks it.
 type Sender struct {
 	// queue holds the commands that are not sent yet.
 	queue []queued
@@ -25,7 +25,8 @@ type Sender struct {
 	// roundTrip is how long the last answered batch took.
 	roundTrip time.Duration
 	repeatAt  time.Duration
-	// lossy is set if a batch or a reply has turned out to be missing since the last query.
+	// lossy is set when a batch or a reply is known to be lost. [Sender.Repeat] then asks the leader about every
+	// unanswered batch.
 	lossy bool
 }
 
@@ -41,7 +42,7 @@ type batch struct {
 	ids      []uint64
 	bytes    int
 	sentAt   time.Duration
-	// asked is set if the last message about this batch was a query.
+	// asked is set if the follower has asked the leader whether this batch arrived, and has not resent the batch since.
 	asked bool
 	// reply is kept here until all earlier batches are answered.
 	reply *message.ProposeReply
@@ -70,7 +71,7 @@ type Outcome struct {
 	Unknown bool
 }
 
-// Add queues a command, and keeps its data.
+// Add queues a command for forwarding. It retains c.Data without copying it.
 func (s *Sender) Add(id uint64, c message.Command) {
 	s.queue = append(s.queue, queued{id, c})
 	s.queuedBytes += raft.FrameHead + len(c.Data)
@@ -101,8 +102,8 @@ func (s *Sender) nextAt(l *Link) time.Duration {
 	oldest := s.sent[0].sentAt
 	at := max(l.Now, AfterPause(oldest, s.sent[len(s.sent)-1].sentAt))
 	if at-oldest > 2*s.roundTrip {
-		// The replies are late, so the leader may be dead. Keep the commands, because only unsent ones are safe to
-		// retry.
+		// The replies are late, so the leader may be dead. Send no more commands for now, because only unsent commands
+		// can safely be retried with the next leader.
 		return notDue
 	}
 	return at
@@ -141,8 +142,9 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	return b
 }
 
-// message builds the message for the batch s.sent[i]. If commands is nil, the message is a query about the batch. It
-// returns nil if earlier batches are in flight and the leader's release does not support pipelining.
+// message builds the message for the batch s.sent[i]. If commands is nil, the message only asks whether the batch has
+// arrived. A leader that does not support pipelining handles only the oldest batch, so the result is then nil for i >
+// 0.
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
 	if i > 0 && !l.Pipelines {
 		return nil
@@ -199,7 +201,8 @@ func (s *Sender) Receive(
 	return nil, nil
 }
 
-// settle reports the outcomes of the answered batches at the front, and drops those.
+// settle reports the outcome of each command in the answered batches, and removes those batches. It stops at the first
+// unanswered batch, so that outcomes are reported in order.
 func (s *Sender) settle(l *Link, report func(Outcome)) {
 	done := 0
 	for ; done < len(s.sent) && s.sent[done].reply != nil; done++ {
@@ -214,11 +217,11 @@ func (s *Sender) settle(l *Link, report func(Outcome)) {
 	s.lossy = s.lossy || done == 0
 }
 
-// Bytes returns the size of the frames of all commands without an outcome.
+// Bytes returns the encoded size of all commands that are queued or in flight.
 func (s *Sender) Bytes() int64 { return int64(s.queuedBytes + s.sentBytes) }
 
-// Fail reports the outcomes of all commands, because the leader is no longer heard, or no longer
-// leads. The Sender must not be used afterwards.
+// Fail fails all pending commands after the follower has lost its leader. Commands that were already sent get an
+// unknown outcome. The Sender must not be used afterwards.
 func (s *Sender) Fail(report func(Outcome)) {
 	for i := range s.sent {
 		for _, id := range s.sent[i].ids {
