@@ -13,36 +13,37 @@ import (
 // differ, the Hosts split the groups into 256 buckets and send one digest per bucket, to find the groups on which they
 // disagree.
 
-// These constants say how long two Hosts may disagree on which groups rely on their heartbeats. Brief disagreements are
-// normal, because the Hosts record a change at different times. After the delay, the affected groups must confirm their
-// state, which costs a healthy group one round of heartbeats.
+// Two Hosts each keep a list of the groups that rely on the heartbeats between them. These constants say how long the
+// lists may differ before the affected groups must check on their peers, with one round of their own heartbeats. Brief
+// differences are normal, because the Hosts record a change at different times.
 const (
-	// singleAfter is how many heartbeat intervals two Hosts' digests may differ by exactly one group's hash, before
-	// that group is rechecked.
+	// singleAfter applies when two Hosts' lists of their shared groups differ in one identifiable group. After this
+	// many heartbeat intervals, that group must check on its peer with a heartbeat of its own.
 	singleAfter = 2
-	// bucketAfter is how many election timeouts two Hosts' digests of a bucket of groups may differ, before all groups
-	// in the bucket are rechecked. It is long enough for the cheaper recheck of a single group to finish first.
+	// bucketAfter applies when two Hosts' lists of their shared groups differ somewhere in a hash bucket. After this
+	// many election timeouts, every group in the bucket must check on its peer. The delay lets the cheaper check of a
+	// single group (singleAfter) finish first.
 	bucketAfter = 3
 )
 
-// digest summarizes which groups rely on the Host heartbeats between this Host and one peer.
+// digest is a checksum over the groups that have replaced their own heartbeats by those between this Host and one peer
+// Host. The two Hosts compare digests to verify that they list the same groups.
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
-	// differs records, for each bucket of groups, how this Host's digest differs from the peer's. It is nil while the
-	// digests match.
+	// differs has one element per hash bucket of group names, and tracks any mismatch between this Host's checksum of
+	// the bucket and the peer's. It is nil while all checksums match.
 	differs *[message.DigestBuckets]difference
 }
 
-// difference records how two Hosts' digests of one bucket of groups differ. Its field "by" is the XOR of the two
-// digests.
+// difference tracks a mismatch between two Hosts' checksums over the groups in one hash bucket. The field "by" is the
+// XOR of the two checksums.
 type difference struct {
 	by uint32
-	// since is when the two Hosts' digests of this bucket of groups began to differ, or when all those groups were last
-	// rechecked.
+	// since is when the checksum mismatch began. It is reset whenever all groups in the hash bucket are told to check
+	// on their peers.
 	since time.Duration
-	// bySince is when the XOR of the two Hosts' digests last changed. It is also reset whenever a recheck of the groups
-	// is due.
+	// bySince is when the field "by" last changed, or when the mismatch was last acted on.
 	bySince time.Duration
 }
 
@@ -52,8 +53,9 @@ func (d *digest) toggle(l *Links, term raft.Term) {
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare checks whether a peer agrees with this Host on which groups rely on Host heartbeats, using the digest in the
-// peer's heartbeat. If they keep disagreeing, it asks the affected groups to confirm their state.
+// compare checks that this Host and a peer list the same groups as relying on the heartbeats between them. It uses the
+// checksum in the peer's heartbeat b. If a mismatch persists, the affected groups must check on their peers with
+// heartbeats of their own.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -61,16 +63,16 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 		return
 	}
 	if b.Buckets == nil {
-		// Wait for the more detailed digests, one per bucket of groups, which the peer sends once it notices the
-		// mismatch.
+		// The overall checksums differ, but don't show which groups are affected. Wait for the per-bucket checksums,
+		// which the peer sends once it notices the mismatch.
 		return
 	}
 	if d.differs == nil {
 		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
-	// Extend the wait by this process's own queueing delay. Don't if the process is stalled, because waiting would not
-	// help.
+	// Tolerate a checksum mismatch for longer if this process is overloaded, because the update that resolves it may
+	// still be queued. If the process is stalled, waiting would not help.
 	if !t.Self().Stalled {
 		queues += 2 * t.lag
 	}
@@ -95,8 +97,8 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck wakes those of the given groups that rely on Host heartbeats from p. Each then exchanges a heartbeat
-// of its own with its member on p, to confirm that the member is still there.
+// requestRecheck makes the given groups verify, with a Raft heartbeat, that their member in process p is still running.
+// It skips the groups that don't rely on p's process-level heartbeats.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {
@@ -120,7 +122,7 @@ func TieBreak(group raft.GroupID, id raft.PeerID) uint64 {
 	return mix(hashOf(string(group)) ^ hashOf(string(id)))
 }
 
-// hashOf is FNV-1a, mixed: ids often differ in their last byte only.
+// hashOf returns the FNV-1a hash of id, with an extra mixing step because IDs often differ only in their last byte.
 func hashOf(id string) uint64 {
 	h := uint64(0xcbf29ce484222325)
 	for i := range len(id) {

@@ -24,8 +24,8 @@ type Links struct {
 // Watch is a member's request to be woken when the state of the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
-	// Term is the term in which the two members agreed to rely on Host heartbeats, or 0 if they did not. A nonzero
-	// Term implies that the peer is a Host at Addr.
+	// Term is the Raft term for which this member and Peer have agreed to detect failures through the heartbeats
+	// between their Hosts, or 0 if they have not. A nonzero Term implies that the peer is a Host at Addr.
 	Term raft.Term
 	Addr string
 }
@@ -39,8 +39,8 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close removes the member from the table. Peer Hosts notice, because Host heartbeats carry a digest of the groups that
-// rely on them. Close is idempotent.
+// Close removes the member from the table. Peer Hosts notice the removal, because it changes the checksum of groups in
+// this Host's heartbeats. Close is idempotent.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -50,9 +50,9 @@ func (l *Links) Close() {
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
 
-// Announce tells all peer Hosts that a member has started here without a configuration, and so can't contact its
-// leader. Idle leaders on those Hosts then send a heartbeat to each follower in this process that they believed to be
-// down.
+// Announce asks the leaders on all peer Hosts to send a heartbeat to each follower in this process that they believe to
+// be down. A member calls it when it starts without a configuration, because it does not know whom to contact, and an
+// idle leader sends no heartbeats.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
 // Greet starts sending Host heartbeats to a peer that has sent none, so that the link comes up if the peer is running.
@@ -77,12 +77,13 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether this member must confirm with its peers that they still rely on Host heartbeats, and
-// clears that request. The request is made when two Hosts' records disagree.
+// TakeRecheck reports whether this member must check on its peers with a Raft heartbeat, and clears the flag. The flag
+// is set when a peer's Host may no longer list this group, so that the Host's heartbeats say nothing about the peer.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
-// SetWatches replaces the member's watches, one for each peer, and reports whether they have
-// changed. A link that was read before may then be outdated. The slice is not kept.
+// SetWatches sets the peers whose state changes wake this member, one Watch per peer, and reports whether the list has
+// changed. If so, the caller should call [Links.To] again, because earlier results may be outdated. SetWatches copies
+// the slice.
 func (l *Links) SetWatches(watches []Watch) bool {
 	if l.closed || slices.Equal(l.watches, watches) {
 		return false
@@ -104,8 +105,9 @@ func (l *Links) SetWatches(watches []Watch) bool {
 		if watch.Term != 0 {
 			p.isHost = true
 			p.digest.toggle(l, watch.Term)
-			// Use this group's address for the peer only if the link is down, or if the current address came from the
-			// peer's own heartbeat. Otherwise a wrong address in one group could break a working link for all groups.
+			// All groups share one link to the peer, so a wrong address in one group must not break it. Adopt the
+			// group's address only if the link is down anyway, or uses an address that the peer merely reported for
+			// itself.
 			if watch.Addr != "" && (!p.link.Up || p.selfNamed) {
 				p.addr, p.selfNamed = watch.Addr, false
 			}

@@ -18,11 +18,12 @@ const (
 	latenessMargin   = 4
 	// Each heartbeat reduces the recorded lateness by 1/latenessDecay. By default that halves it in about a minute.
 	latenessDecay = 1024
-	// pingStep says when to wake the idle groups after a peer's pings have stopped: after pingStep election timeouts,
-	// and again after twice that time. So the groups update their status once before the health check would report the
-	// connection as broken, and once after.
+	// pingStep is a number of election timeouts. Hosts ping each other to test the connection that carries entries. If
+	// the pings stop, idle groups are woken to refresh their status after one pingStep, and again after two. The health
+	// check's limit for a broken connection lies between those times.
 	pingStep = 4
-	// clockStep is how far a peer's wall clock must shift before the groups are woken.
+	// clockStep is the jump of a peer's wall clock at which idle groups are woken, so that they notice the peer's new
+	// time.
 	clockStep = time.Second
 )
 
@@ -39,10 +40,12 @@ type Link struct {
 	JoinedAt time.Duration
 
 	// These fields come from the peer's last heartbeat.
-	HeardAt  time.Duration
-	Wall     uint64
-	Lag      time.Duration
-	Stalled  bool // cleared when the peer goes silent
+	HeardAt time.Duration
+	Wall    uint64
+	Lag     time.Duration
+	// Stalled is set if the peer reports that its event loops or its disk hang. It is cleared when the peer's
+	// heartbeats stop.
+	Stalled  bool
 	DiskFull bool
 
 	// PingedAt is when the peer last confirmed a ping from this process. PingAt is when the peer's own last ping
@@ -56,7 +59,8 @@ type Link struct {
 
 var unknown Link
 
-// Down reports whether the peer is a Host that is silent, stalled, or does not hear this one.
+// Down reports whether the peer is a Host that has stopped sending heartbeats, reports that it hangs, or does not
+// receive this Host's heartbeats.
 func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
 
 // Live reports whether the peer is up, and still has the given run ID, so that it has not restarted.
@@ -73,10 +77,11 @@ type peer struct {
 	link      Link
 	published atomic.Pointer[Link]
 
-	// told is the link state for which the groups were last woken.
+	// told is the state of the link when the groups that watch this peer were last notified. They are notified again
+	// when the state differs.
 	told news
-	// toldClock is the peer's wall clock minus the local monotonic time, saved when the groups were last woken. It
-	// serves to detect a jump of the peer's clock.
+	// toldClock is the baseline for detecting a jump of the peer's wall clock. It is that clock minus the local
+	// monotonic time, as of the last notification of the groups that watch this peer.
 	toldClock time.Time
 
 	last      message.HostHeartbeat
@@ -84,7 +89,8 @@ type peer struct {
 	heard     bool
 	// silentAt is when the peer counts as silent, unless a heartbeat arrives first.
 	silentAt time.Duration
-	// extended is set if silentAt was already extended during the current silence.
+	// extended is set once the peer's heartbeat deadline was postponed because this process was itself paused. That is
+	// allowed only once until the next heartbeat arrives.
 	extended bool
 	// lateness is the worst delay of the peer's recent heartbeats.
 	lateness time.Duration
@@ -101,7 +107,8 @@ type peer struct {
 	digest      digest
 }
 
-// news is the part of a link's state whose changes wake the groups.
+// news holds the properties of a link to a peer that matter to idle groups. When any of them changes, the groups that
+// watch the peer are woken.
 type news struct {
 	run                   uint32
 	up, stalled, diskFull bool
@@ -111,8 +118,8 @@ type news struct {
 
 type pingNews struct {
 	worked bool
-	// steps is not a duration but a count from 0 to 2: how many periods of pingStep election timeouts have passed
-	// without a ping.
+	// steps is the time since the last ping, in units of pingStep election timeouts, and at most 2. Despite its type,
+	// it is a count.
 	steps time.Duration
 }
 
@@ -131,7 +138,8 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	p := t.peer(m.From)
 	switch b := m.Body.(type) {
 	case *message.HostHeartbeat:
-		// Accept a heartbeat from an unknown peer too. That peer may lead groups whose data this process has lost.
+		// Accept a heartbeat even from a peer that no local group knows. If this process has lost its disk, that peer
+		// may be the leader of its former groups.
 		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
 			t.onHeartbeat(t.ensurePeer(m.From), b)
 		}
@@ -164,7 +172,9 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 		k.JoinedAt = t.now
 		t.wakeIf(func(l *Links) bool { return slices.Contains(l.watches, Watch{Peer: p.id}) })
 	}
-	if b.Addr != "" && (p.addr == "" || p.watches == 0) { // otherwise prefer the address from the groups' configurations
+	// Use the address that the peer reports for itself only as a fallback. An address from a group's configuration
+	// takes precedence.
+	if b.Addr != "" && (p.addr == "" || p.watches == 0) {
 		p.addr, p.selfNamed = b.Addr, true
 	}
 	p.urgent = p.urgent || !p.heard
@@ -185,8 +195,8 @@ func (t *Table) learnLateness(p *peer, late time.Duration) {
 	}
 }
 
-// checkSilence marks a peer as down if it has been silent for too long. If this tick is late
-// itself, heartbeats may wait in a socket, so the peer gets more time, once.
+// checkSilence marks a peer as down if its heartbeats are overdue. late is how late this process's own timer has fired.
+// If the process was paused, heartbeats may be waiting unread in a socket, so the peer's deadline is extended once.
 func (t *Table) checkSilence(p *peer, late time.Duration) {
 	if late > t.o.HeartbeatInterval/2 && !p.extended {
 		p.extended, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)

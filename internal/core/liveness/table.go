@@ -12,15 +12,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file has the [Table] of a Host's peers. The Host ticks it, and it says which heartbeats to
-// send and which groups to wake.
+// This file defines [Table], which tracks whether a Host's peer processes are live. The Host calls [Table.Tick] to
+// learn which heartbeats to send and which idle groups to wake.
 
-// Group is the group that Host heartbeats are addressed to. No member of a Host may have it.
+// Group is the reserved group ID to which heartbeats between Hosts are addressed. No real group in a Host may use it.
 const Group raft.GroupID = "jraft.beat"
 
 const (
-	// stalledAfter is how many election timeouts work may wait before a process counts as stalled. It equals the time
-	// after which a single leader counts as blocked.
+	// stalledAfter is how many election timeouts a process's queued work may make no progress before the process counts
+	// as stalled. A group's leader uses the same limit to decide that it is stuck.
 	stalledAfter = 5
 	// forgetAfter is the number of election timeouts after which a silent peer that no group needs is dropped.
 	forgetAfter = 60
@@ -77,7 +77,7 @@ type Table struct {
 	groups [message.DigestBuckets][]*Links
 	waker  waker
 	seq    uint64
-	// lag is the recent peak of Levels.Lag.
+	// lag is the longest recent queueing delay in this process's event loops and disk.
 	lag time.Duration
 
 	// oldest is when the oldest unfinished work in this process was queued. advancedAt is when that time last moved
@@ -93,8 +93,9 @@ type Table struct {
 
 // Self is the state of this process, as published to the members that run in it.
 type Self struct {
-	Run      uint32
-	Lag      time.Duration // the recent peak of [Levels].Lag
+	Run uint32
+	// Lag is the longest recent queueing delay in this process's event loops and disk.
+	Lag      time.Duration
 	Stalled  bool
 	DiskFull bool
 }
@@ -186,14 +187,14 @@ func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 	t.wakeSome(l.Lag, out)
 }
 
-// publishSelf updates the state that Self returns, and wakes all groups if this process has become stalled or full,
-// or has recovered. It is called once per heartbeat interval.
+// publishSelf updates the state that [Table.Self] returns, once per heartbeat interval. It wakes all groups when this
+// process stalls or its disk fills up, and again when it recovers.
 func (t *Table) publishSelf(l Levels) {
 	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
 		t.oldest, t.advancedAt = oldest, t.now
 	}
-	// Work that waits long but gets done means overload, not a stall. Reporting a stall would make all leaders in this
-	// process transfer leadership, which would add to the load.
+	// Count the process as stalled only if its queues have stopped moving, not if they are merely long. A stall makes
+	// all leaders in this process transfer leadership, which would worsen an overload.
 	stalled := min(l.Lag, t.now-t.advancedAt) >= stalledAfter*t.o.ElectionTimeout
 	self := &Self{Run: t.o.Run, Lag: t.lag, Stalled: stalled, DiskFull: l.DiskFull}
 	t.lag = min(t.lag, stalledAfter*t.o.ElectionTimeout) * 3 / 4
@@ -240,8 +241,8 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	}
 	send(b)
 	if p.link.Up && t.now >= p.pingAt {
-		// Ping once per election timeout. While the link is younger than that, ping with every heartbeat instead,
-		// because a ping that is sent just after the link came up may go unrecorded.
+		// Ping once per election timeout, but with every heartbeat while the link is new. The first pings may not
+		// count, because each side resets its ping times when it sees the link come up.
 		if t.now-p.link.Since >= t.o.ElectionTimeout {
 			p.pingAt = t.now + t.o.ElectionTimeout
 		}

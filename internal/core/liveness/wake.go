@@ -10,13 +10,13 @@ import (
 const (
 	// wakeSteps is how many batches of groups are woken per heartbeat interval.
 	wakeSteps = 10
-	// wakeBatch is how many groups are woken in the first batch, which by default amounts to 6,400 groups per second.
-	// Each later batch may grow by wakeBatch, up to wakeBatchMost. Growth is gradual because the load from a batch
-	// shows in the measured queueing delay only several batches later.
+	// wakeBatch is how many idle groups are woken at once at first, which by default amounts to 6,400 groups per
+	// second. Each further batch may be larger by this number, up to wakeBatchMost. The size grows slowly because an
+	// overload shows only several batches later.
 	wakeBatch     = 64
 	wakeBatchMost = 10 * wakeBatch
-	// wakeBatchLagging is how many groups are woken at a time when this process's queueing delay is one heartbeat
-	// interval. With a longer delay, even fewer are woken.
+	// wakeBatchLagging is the most groups that are woken at once while this process is overloaded, that is, while work
+	// is queued for a heartbeat interval or longer. The number falls as the delay grows.
 	wakeBatchLagging = 16
 )
 
@@ -71,8 +71,9 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	}
 }
 
-// nextBatch returns how many groups to wake now. The peers have to answer the woken groups, so their lag counts too: a
-// batch exceeds wakeBatch only while every process lags by less than half a heartbeat interval.
+// nextBatch returns how many idle groups to wake now, given this process's queueing delay, lag. Woken groups also put
+// load on their peers. So the number grows beyond wakeBatch only while the delay in every process is below half a
+// heartbeat interval.
 func (t *Table) nextBatch(lag time.Duration) int {
 	interval := t.o.HeartbeatInterval
 	if lag >= interval {
