@@ -18,8 +18,8 @@ import (
 // slowDigest times the time that the majority took.
 const slowDigest = 10
 
-// LastComparison returns when the members' states were last compared, for scheduling the next comparison. A comparison
-// in which this leader took part as a follower counts too, so that leader changes don't postpone the next one.
+// LastComparison returns when the members' state machines were last compared, for scheduling the next comparison. It
+// includes comparisons under earlier leaders, so that a change of leader does not restart the interval.
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
 // verify begins or finishes a comparison of the members' states, and reports whether it did.
@@ -81,7 +81,8 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 	v := raft.Verification{Index: before.Pending}
 	for _, p := range conf.Members() {
 		own, differs, outvoted := digests[p.ID], false, false
-		for _, other := range digests { // order: the loop only checks whether any digest differs
+		// order: map iteration order does not matter, because the loop only checks whether any digest differs.
+		for _, other := range digests {
 			if own != nil && other.Version == own.Version && other.Digest != own.Digest {
 				differs, outvoted = true, outvoted || other.Digest == right
 			}

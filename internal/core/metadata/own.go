@@ -20,11 +20,11 @@ import (
 type Own struct {
 	self raft.Description
 
-	// withheld delays an upgrade: the group's state machine version may rise only to the member's own version minus
-	// withheld.
+	// withheld is how many versions the group's state machine version must stay below this member's own. It is nonzero
+	// while an upgrade is delayed.
 	withheld uint32
-	// tellUntil is set when the member starts to allow a higher state machine version for the group. Until that time,
-	// it keeps waking an idle leader to report the change.
+	// tellUntil is the time until which the member keeps reporting that it now allows a higher state machine version,
+	// even if that wakes an idle leader.
 	tellUntil time.Duration
 
 	// digest is the newest digest of the member's state.
@@ -61,8 +61,9 @@ func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
-// Waits reports whether the member expects the leader to record new metadata soon. Merely running a higher version than
-// the group does not count, because upgrading the other members may take days.
+// Waits reports whether the member has metadata that the leader has yet to record, so that the group must keep
+// exchanging heartbeats. A state machine version above the group's does not count by itself, because upgrading the
+// other members may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -77,8 +78,8 @@ func sameDescription(a, b raft.Description) bool {
 	return a.ID == b.ID && a.Version == b.Version && maps.Equal(a.Labels, b.Labels)
 }
 
-// Withhold limits the group's state machine version to the member's own version minus versions. If that raises the
-// limit, the member keeps reporting the new limit to the leader until tellUntil.
+// Withhold caps the group's state machine version at the given number of versions below this member's own. If the cap
+// is now higher than before, the member keeps reporting it to the leader until the time tellUntil.
 func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	if versions < o.withheld {
 		o.tellUntil = tellUntil
@@ -106,7 +107,8 @@ func (o *Own) WantsComparison(conf *raft.Configuration) bool {
 	return unmet(o.wantedAfter, &conf.Verification)
 }
 
-// asksAfter returns the index after which the member requests a state comparison now, or 0 if it requests none.
+// asksAfter returns the log index above which this member wants all state machines to be compared. It returns 0 if
+// there is no such request, or if the request is postponed.
 func (o *Own) asksAfter() raft.Index {
 	if o.waits {
 		return 0
@@ -114,16 +116,18 @@ func (o *Own) asksAfter() raft.Index {
 	return o.wantedAfter
 }
 
-// unmet reports whether a request to compare the members' states above the given index is still open, because no such
-// comparison has begun. Index 0 means that there is no request.
+// unmet reports whether a requested comparison of the members' state machines has yet to begin. Any comparison at a log
+// index greater than the parameter "after" satisfies the request. A value of 0 means that there is no request.
 func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck requests a new comparison of the members' states, unless the last one found this member's state
-// correct. The recorded result may be out of date. A member that is listed as diverged may have been rebuilt since. And
-// a diverged member drops off that list if it is removed and added again. So the member checks once it has caught up
-// after a start, and again whenever it drops off the list.
+// RequestRecheck requests a new comparison of the members' state machines, unless the last one found this member's
+// state correct. It does so on two occasions.
+//
+// One is when the member has caught up after a start, because its state may have been rebuilt since it was marked as
+// diverged. The other is when that mark disappears, because removing and adding a member clears the mark without
+// repairing its state.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

@@ -30,7 +30,8 @@ type Evidence struct {
 	Commit, Last raft.Index
 	// ComparisonDue is set if a periodic state comparison is due.
 	ComparisonDue bool
-	// Patience is the minimum time that a state comparison waits for the digests of a minority.
+	// Patience is the minimum time that the leader waits for the remaining members' state machine digests, once a
+	// majority has sent theirs.
 	Patience time.Duration
 	// MaxBytes is the size limit of the encoded configuration; see [MaxBytes].
 	MaxBytes int
@@ -42,8 +43,9 @@ func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 	return described || raised || verified
 }
 
-// describe updates the members' descriptions, and reports whether any has changed. Descriptions may fill half of a
-// configuration, so that members can still be added. Beyond that, new labels are left out.
+// describe copies each member's reported version and labels into next, and reports whether anything has changed. It
+// leaves out new labels if the configuration would exceed half of its size limit, so that there is still space to add
+// members.
 func describe(next *raft.Configuration, h *Evidence) (changed bool) {
 	schemas := next.Schemas // schemas have their own size budget
 	next.Schemas = nil

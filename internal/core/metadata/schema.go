@@ -9,9 +9,9 @@ import (
 // This file records each member's schema in the configuration. A schema says which commands the member's program can
 // decode.
 //
-// Each distinct schema is stored once, ordered from the oldest program to the newest. When a member changes to a new
-// schema, that is taken as an upgrade, and the schema goes last. A member's very first schema says nothing about age.
-// So in a new group the majority's schema counts as the oldest, even if the leader recorded another one before it.
+// Each distinct schema is stored once, in a list ordered from the oldest program to the newest. The order is inferred:
+// a member that changes to a new schema is assumed to have been upgraded, so that schema goes last. In a new group no
+// member has changed its schema yet, so the majority's schema goes first.
 
 // SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
@@ -23,8 +23,8 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	return ""
 }
 
-// SchemaFits reports whether a schema is small enough to be recorded in a configuration of at most maxBytes; see
-// [MaxBytes]. The limit leaves room for three schemas in addition to the members' versions and labels.
+// SchemaFits reports whether a schema is small enough to be stored in a configuration of at most maxBytes; see
+// [MaxBytes]. A schema may use a tenth of that size, so that three different schemas fit beside the other metadata.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
 
 // SetSchema replaces the schema of a member, and reports whether that has changed the

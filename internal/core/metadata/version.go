@@ -13,12 +13,13 @@ import (
 // those commands follow the configuration that raised the version, and a program that is too old stops at that
 // configuration.
 
-// raiseVersion raises the group's version to the lowest that any member allows, and reports whether it did. Every
-// member must have reported recently. Its recorded description is not enough, because a member that is down may be in
-// the middle of a downgrade.
+// raiseVersion raises the group's state machine version to the highest one that all members allow, and reports whether
+// it did. It needs a recent report from every member. The versions stored in the configuration are not enough, because
+// a member that is down may be in the middle of a downgrade.
 func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
-	for id, r := range h.Reports { // order: the loop only computes a minimum
+	// order: map iteration order does not matter, because the loop only computes a minimum.
+	for id, r := range h.Reports {
 		if next.IsWitness(id) { // a witness has no state machine
 			continue
 		}
@@ -34,8 +35,8 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	return true
 }
 
-// ErrVersion returns the error for a command that needs a higher version than the group has. conf is the newest
-// configuration, and hosted says whether the member runs in a Host.
+// ErrVersion returns the error for a command that needs a higher state machine version than the group has. The text
+// advises what to upgrade, based on the newest configuration, conf, and on whether the member runs in a Host.
 func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error {
 	var lagging []string
 	for _, p := range conf.Members() {
@@ -47,8 +48,8 @@ func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error 
 	if hosted {
 		advice += ", and no process that shares a group with one of them runs the earlier program"
 	}
-	// conf.Life is 0 until all members run a library release that reports versions. Before then every member appears to
-	// be outdated, so don't name any in the error.
+	// A group without an ID (conf.Life) still has a member on an old release of this library. No versions are recorded
+	// until that member is upgraded, so the list of lagging members would be wrong.
 	if conf.Life == 0 {
 		advice = "members tell their versions only once none runs an earlier release of this library: " +
 			"finish that upgrade"
