@@ -9,13 +9,13 @@ import (
 // Lag says how well one index keeps up with another, such as a member's applied index with the
 // commit index. It is measured in time, because a number of entries means nothing without the load.
 type Lag struct {
-	// CaughtUp is set once the trailing index (such as the applied index) has reached a value that the leading index
-	// (such as the commit index) had at some measurement.
+	// CaughtUp is set once the measured index has reached a target for the first time. For example, the applied index
+	// has reached an earlier value of the commit index.
 	CaughtUp bool
-	// Behind is a lower bound on how long the trailing index (such as the applied index) takes to reach a value after
-	// the leading index (such as the commit index) has reached it.
+	// Behind is a lower bound on the lag. For the applied index, for example, the lag is the time from committing an
+	// entry to applying it.
 	Behind time.Duration
-	// Stalled is how long the index has been behind without advancing.
+	// Stalled is how long the measured index (such as the applied index) has stood still although it is behind.
 	Stalled time.Duration
 }
 
@@ -24,21 +24,22 @@ type Lag struct {
 // equals the goal.
 type lagMeter struct {
 	Lag
-	begun       bool
-	index, goal raft.Index // the values at the last measurement
+	begun bool
+	// index and goal are the last values passed to note, for example an applied index and the commit index.
+	index, goal raft.Index
 	movedAt     time.Duration
 
 	lapEnd raft.Index
-	// lapBegan is when the index began to chase its current target, lapEnd. lapped is how long it took to reach the
-	// previous target.
+	// lapBegan is when lapEnd was set as the next value for the measured index to reach. lapped is how long the index
+	// took to reach the previous lapEnd.
 	lapBegan, lapped time.Duration
 }
 
 // skip restarts the meter's timers after an idle period, so that the idle time does not count as lag.
 func (m *lagMeter) skip(now time.Duration) { m.lapBegan, m.movedAt = now, now }
 
-// note records the current values of the trailing index and of the index that it follows. If the trailing index has
-// decreased, its member has restarted, so the measurement starts over.
+// note updates the lag from a new sample of index (such as the applied index) and goal (such as the commit index). If
+// index has decreased, the member has restarted, so the measurement starts over.
 func (m *lagMeter) note(now time.Duration, index, goal raft.Index) {
 	if !m.begun || index < m.index {
 		*m = lagMeter{begun: true, lapEnd: goal, lapBegan: now}
