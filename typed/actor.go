@@ -12,8 +12,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is the part of a machine that acts on its own: it runs alarms, deliveries and background work. It is not
-// generic, so that it is compiled once. Each state is passed as a *S in an any.
+// actor is the part of the state machine that starts work by itself: it fires alarms, sends events to consumers, and
+// runs [Background] functions. To save compile time it is not generic, so it handles the pointer to the user's state as
+// an interface value.
 type actor struct {
 	app *registry
 	// view calls f with the state locked for reading. It is [machine.view].
@@ -27,8 +28,8 @@ type actor struct {
 	// lacked describes the event consumers that appear in the state, but that this program has not registered with
 	// [FeedOf.Deliver]. It is nil if there are none.
 	lacked atomic.Pointer[lackedDeliveries]
-	// refusing counts the attempts to delete the group that are waiting for its events to be delivered. While it is
-	// positive, the leader rejects the application's commands.
+	// refusing is positive while a deletion of the group waits for the remaining events to be delivered. The leader
+	// rejects the application's commands during that time. It is a counter because several deletions may wait at once.
 	refusing atomic.Int32
 
 	// conf holds parts of the last applied configuration, for use without a lock. It is never nil.
@@ -53,7 +54,7 @@ func (a *actor) init(app *registry, view func(func(state any)) error) {
 	a.conf.Store(&configurationView{})
 }
 
-// leadership holds the workers of one term in which the member leads.
+// leadership holds the tasks, such as alarms, that this member runs during one term as leader.
 type leadership struct {
 	end context.CancelFunc
 	// workers has one worker for each of the leader's tasks, such as an alarm.
@@ -106,7 +107,7 @@ func (a *actor) Lead(term raft.Term) {
 	a.wakeWorkers()
 }
 
-// wakeWorkers wakes the leader's workers after a change of the state.
+// wakeWorkers makes the leader's tasks, such as alarms, check the state for new work. It does nothing on a follower.
 func (a *actor) wakeWorkers() {
 	if l := a.leading.Load(); l != nil {
 		for _, w := range l.workers {
@@ -115,7 +116,7 @@ func (a *actor) wakeWorkers() {
 	}
 }
 
-// The kinds of warnings, which docs/HEALTH.md explains.
+// These are the kinds of health warnings about alarms, event delivery and background work; see docs/FINDINGS.md.
 const (
 	warnAlarm      = "alarm-late"
 	warnDelivery   = "delivery-behind"
@@ -142,8 +143,8 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 	return all
 }
 
-// These timeouts are multiples of the election timeout. Their sum bounds how long a watch or a poll waits on a member
-// that is cut off from its group.
+// These timeouts are in units of the election timeout. Their sum bounds how long [QueryOf.Watch] and [FeedOf.Follow]
+// take to notice that their member is cut off from its group.
 const (
 	// quietTimeouts is how many election timeouts a watch or a poll waits for a state change before it checks that the
 	// member is still in contact with its group.

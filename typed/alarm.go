@@ -43,8 +43,7 @@ func Alarm[S any](
 }
 
 func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(any) time.Time) {
-	// app.add fails only once a state machine exists, and then registering the alarm's command would already have
-	// panicked.
+	// Ignore the error. app.add fails only if registration is closed, and in that case [Alarm] has already panicked.
 	_ = app.add(func() {
 		command.method.alarm = true
 		app.alarms = append(app.alarms, command)
@@ -100,13 +99,14 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		}
 		return min(wait, recheck), nil
 	}
-	// By default, propose the alarm's command at once, because its work is overdue.
+	// pause is the minimum time between the previous proposal of the alarm's command and the next. It stays zero while
+	// the alarm works through a backlog of overdue deadlines.
 	var pause time.Duration
 	switch {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
-	// The alarm is keeping up: its deadline is no older than its previous proposal, give or take a few milliseconds.
-	// Pause briefly, so that the next proposal handles several deadlines at once.
+	// The alarm has no backlog: this deadline became due only around or after the last proposal of the alarm's command.
+	// Pause briefly, so that one proposal can handle several deadlines.
 	case due.After(a.asked.Add(-settle)):
 		pause, a.busySince = settle, time.Time{}
 	}
@@ -126,9 +126,11 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	return 0, err
 }
 
-// ringPause returns how long to wait before proposing an alarm's command again when its deadline has not moved. The
-// argument is the time since the first proposal for that deadline. The pause starts short, because the work may just
-// need several commands. Later it is long, so that a program that forgets to advance the deadline can't flood the log.
+// ringPause returns how long to wait before firing an alarm again whose deadline has not moved. The argument is the
+// time since it first fired for that deadline.
+//
+// For the first minute the pause is short, because the alarm may be doing a large job in parts. After that it is a
+// second, so that an alarm that never advances its deadline can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < tolerated {
 		return settle

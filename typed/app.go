@@ -43,13 +43,15 @@ type registry struct {
 
 // method is the non-generic part of a command or a query.
 type method struct {
-	app    *registry
-	name   string
-	number int // its position among all commands and queries, in the order of registration
+	app  *registry
+	name string
+	// number is the index of this command or query among all those of the application, in order of registration.
+	number int
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
 	// run decodes arg, calls the user's function on the state, and returns the encoded reply. It fails only if arg
-	// can't be decoded. If localTimes is true, wrapped times in arg get the local time zone; see [machine.followZones].
+	// can't be decoded. If localTimes is true, types that wrap a time.Time are decoded in the local time zone, for
+	// compatibility with old members; see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
@@ -60,25 +62,27 @@ type method struct {
 	replaces []predecessor
 	fallback *fallback // set by [Fallback], or nil
 	panics   panicLog
-	alarm    bool // it is the command of an [Alarm]
-	timed    bool // it is a [TimedQuery]
-	// feed is 0, unless this method is the query that polls a [Feed]. Then it is the feed's index in registry.feeds,
-	// plus 1.
+	// alarm is true for a command that was registered by [Alarm].
+	alarm bool
+	// timed is true for a query that was registered by [TimedQuery].
+	timed bool
+	// feed is set only for the internal query that reads the events of a [Feed]. It is that feed's index in
+	// registry.feeds, plus 1.
 	feed int
 }
 
-// New returns an application without commands and queries. Its state begins as the zero value of S,
-// except that maps which are fields of S are never nil.
+// New returns an application that has no commands or queries yet. Its state begins as the zero value of S, except that
+// the map fields of S are never nil.
 //
-// Commands wait while the state is copied for a snapshot or a digest, so keep more than about
-// 100,000 entries in a [Map], which needs no copy.
+// Commands are blocked while the state is copied for a snapshot or a digest. So use a [Map], which needs no copy, for
+// any collection with more than about 100,000 entries.
 //
-// For a structure of your own, give *S the methods Snapshot and Restore of [fsm.StateMachine], and
-// for node.Node.Verify the method Digest of [fsm.Digester]. S may then contain anything but a Map.
-// Restore is called on a new S. If S inherits these methods from an embedded field, they save
-// nothing but that field.
+// To write snapshots yourself, give *S the methods Snapshot and Restore of [fsm.StateMachine]. To support
+// node.Node.Verify, also implement [fsm.Digester]. S may then contain anything but a Map. Restore is called on a new S.
+// If S inherits these methods from an embedded field, they save only that field.
 //
-// Give a new application the option [Atomic]. New panics if S would not survive a snapshot, or if an option is invalid.
+// New applications should use the option [Atomic]. New panics if S would not survive a snapshot, or if an option is
+// invalid.
 func New[S any](opts ...Option) *App[S] {
 	a := &App[S]{}
 	a.commands, a.queries = map[string]*method{}, map[string]*method{}
@@ -94,10 +98,10 @@ func New[S any](opts ...Option) *App[S] {
 	return a
 }
 
-// NewMachine returns an empty state machine for node.Options.StateMachine. Each member needs a new
-// one whenever it starts. All commands and queries must be registered before the first call.
+// NewMachine returns an empty state machine for node.Options.StateMachine. Each member needs a new one whenever it
+// starts. All commands and queries must be registered before the first call.
 //
-// To wrap it in a state machine of your own, give that a method Unwrap() fsm.StateMachine.
+// If you wrap the result in your own state machine, the wrapper needs a method Unwrap() fsm.StateMachine.
 func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
 
 func (r *registry) newMachine() fsm.StateMachine {
@@ -117,7 +121,8 @@ func (r *registry) newMachine() fsm.StateMachine {
 	return m
 }
 
-// Version returns the highest version that [Since] was given, for node.Options.Version.
+// Version returns the application's version, which is the highest number in any of its [Since] options. Use it for
+// node.Options.Version.
 func (a *App[S]) Version() uint32 { return a.highestVersion() }
 
 func (r *registry) highestVersion() uint32 {
@@ -204,7 +209,8 @@ func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raf
 	return m
 }
 
-// addMethod creates a method's coders, and registers the method. It panics on failure.
+// addMethod registers the command or query m, and sets up the encoding of its argument and result types. It panics on
+// failure.
 func (r *registry) addMethod(kind usage, m *method, arg, result reflect.Type, opts []Option) {
 	check := func(what string, err error) {
 		if err != nil {

@@ -47,9 +47,9 @@ func notAtomicError(own bool) error {
 	return err
 }
 
-// noteAtomicSupport records which members have announced that they run without [Atomic]. Failed commands are not rolled
-// back while there are any. Members that have announced nothing yet are ignored, so that rollback works in a new group
-// before all its members have started.
+// noteAtomicSupport records which members have announced that they run without [Atomic]. While such a member exists,
+// the group does not roll back failed commands. Members that have announced nothing yet are ignored, so that rollback
+// works in a new group before all its members have started.
 func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {
 		return

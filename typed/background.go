@@ -33,7 +33,8 @@ type backgroundWork struct {
 	suspended bool
 	// cancel cancels the context of the [Background] functions. It is nil while they don't run.
 	cancel context.CancelFunc
-	// calls holds the latest call of each [Background] function. It is nil until they are first started.
+	// calls tracks the most recent goroutine of each [Background] function. It is nil until those functions are first
+	// started.
 	calls []*backgroundCall
 }
 
@@ -52,7 +53,8 @@ func (a *actor) Started() {
 	a.runBackground()
 }
 
-// resumeBackground undoes suspendBackground. It does not wait.
+// resumeBackground lets the [Background] functions run again after they were suspended. It does not wait for them to
+// start.
 func (a *actor) resumeBackground() {
 	a.background.mu.Lock()
 	defer a.background.mu.Unlock()
@@ -60,8 +62,8 @@ func (a *actor) resumeBackground() {
 	a.runBackground()
 }
 
-// suspendBackground cancels the background work, and waits for it. The wait is limited, because the caller blocks all
-// commands, and the work may itself be waiting for a command.
+// suspendBackground cancels the [Background] functions, and waits for them to return. The wait has a timeout to avoid a
+// deadlock: no command is applied during this call, and a function may be waiting for a command.
 func (a *actor) suspendBackground() {
 	b := &a.background
 	b.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// callMeter counts the calls of a machine's commands and queries, for node.Metrics. A committed command costs it one
-// reading of the clock and two atomic additions.
+// callMeter counts and times the calls of commands and queries, for node.Metrics. The overhead for each command is one
+// clock read and two atomic additions.
 type callMeter struct {
 	// counters has one element for each command and query, indexed by method.number. It is nil if the state machine
 	// runs without a member, as in a simulation.
@@ -40,7 +40,8 @@ func (c *callMeter) now() time.Duration {
 	return time.Since(c.epoch)
 }
 
-// count records a call that has ended with a reply, and returns the present time. A nil reply stands for a panic.
+// count adds a finished command or query to the metrics, and returns the current time. reply is nil if the call has
+// panicked.
 func (c *callMeter) count(m *method, begun time.Duration, reply []byte) (now time.Duration) {
 	if c.counters == nil || m == nil {
 		return begun

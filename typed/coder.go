@@ -59,8 +59,8 @@ func (c coder) appendWhole(b []byte, v any) ([]byte, error) {
 	return b, err
 }
 
-// checkForeign returns an error if the user's custom codec can't decode b. If o is not nil, it describes another
-// member's types, and the decoded value must also fit the type with the given name there.
+// checkForeign returns an error if the user's custom codec can't decode b, the argument of the named command. To also
+// check that another member could decode b, pass the description of that member's types as o. Otherwise pass nil.
 func (c coder) checkForeign(o *pack.Outline, name, b []byte) (err error) {
 	// Turn a panic in the user's codec into an error. It would otherwise crash the member.
 	defer func() {

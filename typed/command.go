@@ -41,15 +41,15 @@ func Command[S, A, R any](
 	return &CommandOf[A, R]{method: newMethod(app, forCommand, name, f, opts)}
 }
 
-// Do replicates the command, and returns its result once it is applied. It may be called on any
-// member, and waits for a leader until ctx ends.
+// Do replicates the command, and returns its result once it is applied. It may be called on any member, and waits for a
+// leader until ctx ends.
 //
-// An error of the method is [ErrRefused]. For any other error, [raft.OutcomeOf] says whether the
-// command may have been applied. With a [Key] it is always safe to call Do again, and Do itself
-// retries when the leader changes. Without one, it never sends a command a second time.
+// An error that the command's own function returns matches [ErrRefused]. For any other error, [raft.OutcomeOf] says
+// whether the command may have been applied. With a [Key] it is always safe to call Do again, and Do itself retries
+// when the leader changes. Without a key, Do never sends a command a second time.
 //
-// The outcome is that of this call. After [raft.NotAppended], an earlier call with the same key may
-// still have been applied.
+// OutcomeOf describes only this call of Do. Even if it returns [raft.NotAppended], an earlier call with the same key
+// may have been applied.
 func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
 	// Keep the argument and the result in one struct, so that they need only one heap allocation.
 	call := struct {

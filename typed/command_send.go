@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file does the work of the methods of [CommandOf]. Each arg and result is a pointer to a value of the command's
-// type. After an error the result may be partly decoded.
+// This file has the non-generic implementation of [CommandOf]. Parameters named arg and result are pointers to the
+// command's argument and result types. After an error, the result may be partly decoded.
 
 // doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
@@ -100,8 +100,8 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
 			earlier = last
 		}
-		// Keep retrying while the outcome is unknown or the member is just overloaded. An ErrBusy that is also a
-		// finalError means that there is no room for more idempotency keys, and is not retried.
+		// Stop retrying, unless the command's outcome is unknown or the member is overloaded (ErrBusy). A full table of
+		// idempotency keys also gives ErrBusy, but wrapped in a finalError, and is not retried.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
 			return withOutcome(err, earlier, nil)
 		}
@@ -123,9 +123,9 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome returns the error for a command whose retries have all failed. It starts from err, the last attempt's
-// error. If an earlier attempt may have been applied, it reports that attempt's outcome instead. The last argument is
-// the context's error, which is wrapped too unless it is nil.
+// withOutcome builds the error for a command whose attempts have all failed, from the last attempt's error err. If an
+// earlier attempt may have been applied, the result carries that attempt's [raft.Outcome], so that the caller does not
+// assume that nothing happened. The result also wraps the last argument, the context's error, if that is not nil.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {
@@ -140,7 +140,7 @@ func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	return &all
 }
 
-// machineOf returns the state machine of n, or an error unless it belongs to the method's application.
+// machineOf returns the state machine of n. It fails if n does not run the [App] with which m was registered.
 func (m *method) machineOf(n *node.Node) (local, error) {
 	if n == nil {
 		return nil, fmt.Errorf("%w: the member is nil", raft.ErrStopped)

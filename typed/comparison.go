@@ -37,8 +37,8 @@ type comparer struct {
 	about time.Duration
 
 	mu sync.Mutex
-	// wait is how long this member waits after a state change before it starts a comparison. It is 0.5 to 1.5 times the
-	// average delay, comparer.about.
+	// wait is the delay between a state change and this member's next check that all members have the same state. It is
+	// the configured average delay, with a jitter of up to 50%.
 	wait time.Duration
 	// begin starts a comparison of the members' states when the timer fires. It is nil while the member is not running.
 	begin func()
@@ -52,8 +52,8 @@ type comparer struct {
 	pause time.Duration // how long the last snapshot or digest blocked commands
 	// ownDigest is how long the last call of the user's Digest method blocked commands.
 	ownDigest time.Duration
-	// restored is true if the field pause holds the duration of the last snapshot restore. That serves as an upper
-	// bound on the time to capture the state, until a real capture has been timed.
+	// restored is true if c.pause, the time for which a snapshot blocks commands, has not been measured since the last
+	// restore. Until it is, c.pause holds the duration of that restore, as an upper bound.
 	restored bool
 }
 
@@ -97,8 +97,8 @@ func (c *comparer) update(change func()) {
 // cancels the next comparison.
 func (c *comparer) setChanged(changed bool) { c.update(func() { c.changed = changed }) }
 
-// notePause records how long capturing the state has blocked commands. begun is when the capture started. ownDigest is
-// true if the time was spent in the user's Digest method.
+// notePause records that a snapshot or a digest has blocked commands from the given time until now. ownDigest is true
+// if that time was spent in the user's Digest method.
 func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	c.update(func() {
 		if ownDigest {
@@ -109,8 +109,8 @@ func (c *comparer) notePause(begun time.Time, ownDigest bool) {
 	})
 }
 
-// noteRestore records that a snapshot was restored. The time since begun serves as an estimate of how long hashing the
-// state would block commands.
+// noteRestore records that a snapshot restore, which started at the given time, has finished. Its duration is used to
+// estimate how long hashing the state would block commands.
 func (c *comparer) noteRestore(begun time.Time) {
 	c.update(func() { c.changed, c.pause, c.restored = true, time.Since(begun), true })
 }
@@ -157,8 +157,9 @@ func (m *machine) compare() {
 	}
 }
 
-// hasUnstableEncoding reports whether the user's codec or methods encode the same state in different ways, as
-// encoding/gob does with a map. Such a program works until its states are compared.
+// hasUnstableEncoding reports whether the user's codec or marshaling methods can encode the same state as different
+// bytes, as encoding/gob does with a map. Members with equal states would then compute different hashes, and seem to
+// have diverged.
 func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
 	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
@@ -167,8 +168,8 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	// Ignore a panic in the user's encoding code. Computing the state's digest will hit the same panic, and report it.
 	defer func() { _ = recover() }()
 	copied, err := m.decodedCopy(ctx)
-	// Encode the state many times. A small Go map iterates in the same order seven times out of eight, so a few rounds
-	// could miss an unstable encoding.
+	// Encode the state many times, to see whether the bytes depend on map iteration order. A few rounds are not enough,
+	// because a small Go map iterates in the same order seven times out of eight.
 	const rounds, maxBytes = 100, 16 << 20
 	var first [sha256.Size]byte
 	var b bytes.Buffer

@@ -23,16 +23,17 @@ const (
 
 func isControl(name []byte) bool { return string(name) == releaseName || string(name) == trimName }
 
-// controlTypes lists the library's built-in commands. Every member publishes them along with the application's own
-// commands.
+// controlTypes lists the library's built-in commands. Each member includes them when it announces to the group which
+// commands it can decode.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
 // knowsControl reports whether the member that published s runs release 8 or later of this library, and so knows
 // built-in commands such as [Release]. A nil s stands for a schema that is too new to decode, so the result is true.
 func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
 
-// applyOwn applies the commands that don't reach the application's code. It runs the library's built-in commands, and
-// skips the command of an [Alarm] while side effects are suspended. It returns false for any other command.
+// applyOwn applies c if the library handles it without calling the application, and otherwise returns false. The
+// library handles its built-in commands. While alarms are suspended, it also treats the command of an [Alarm] as a
+// no-op.
 func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
@@ -45,13 +46,14 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl rejects a built-in command unless every member is known to be new enough to apply it. Other commands are
-// only checked against the command lists that members publish. That would miss members on release 6 of this library,
-// which publish none.
+// admitControl rejects one of the library's built-in commands unless every member is known to be new enough to apply
+// it. The usual check against each member's announced list of commands is not enough, because members on release 6 of
+// this library announce no list.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
-		// Always allow [Release] while the group's side effects are suspended. A member too old to know this command
-		// has already stopped, because it could not read the snapshot that suspended them.
+		// Always allow [Release] in a group whose side effects are suspended. The command can't harm a member that is
+		// too old to know it. Such a member has already stopped, because it can't read the snapshot of a suspended
+		// group.
 		return nil
 	}
 	return m.conf.Load().checkUpgraded()

@@ -2,7 +2,7 @@ package typed
 
 import "errors"
 
-// These methods are for package rafttest, which finds them by their names.
+// The methods in this file let package rafttest inspect a state machine. It reaches them through a type assertion.
 
 // TypedVersion returns [App.Version].
 func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
@@ -19,7 +19,8 @@ func (m *machine) TypedAlarms() (commands [][]byte) {
 	return commands
 }
 
-// TypedCommand decodes a command. The name is empty if the command is unknown, and the key is nil if there is none.
+// TypedCommand decodes cmd into its name, its argument and the hash of its idempotency key, if it has one. The name is
+// empty if the command is unknown.
 func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
@@ -55,7 +56,7 @@ func (m *machine) TypedResult(cmd []byte, value any) any {
 // it before the member starts.
 func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
-// TypedQueryArgument decodes the argument of the named query, as the callback of TypedOnQuery has received it.
+// TypedQueryArgument decodes arg, the encoded argument of the named query.
 func (m *machine) TypedQueryArgument(name string, arg []byte) any {
 	return m.app.queries[name].args.decodeAny(arg)
 }

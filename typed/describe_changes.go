@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// These methods let package rafttest see what a command changes. It finds them by their names, and calls them only on
-// machines that belong to no member.
+// The methods in this file let package rafttest see what a command changes. It reaches them through a type assertion,
+// and never calls them on the state machine of a running member.
 
 // TypedWatchMaps registers f to be called for each [Map] entry that the next command reads or writes. f gets the Map's
 // field path in the state, such as ".Users", the key, and a pointer to the value; see [pack.Watcher].
@@ -28,8 +28,8 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 	}
 }
 
-// TypedStoredCopy returns a deep copy of a Map value, as the Map would return it after storing it; see
-// [pack.StoredCopy]. value must come from the callback of TypedWatchMaps.
+// TypedStoredCopy deep-copies a value by encoding and decoding it, just as a [Map] would; see [pack.StoredCopy]. value
+// must be a pointer that TypedWatchMaps has passed to its callback.
 func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
 
 // TypedRefused reports whether value, a result of Apply, means that the command's method returned an error.
@@ -38,8 +38,8 @@ func (m *machine) TypedRefused(value any) bool {
 	return len(reply) > 0 && reply[0] == replyRefusal
 }
 
-// TypedStateSaver is like Snapshot, but omits the idempotency keys, because even a refused command changes the table of
-// keys.
+// TypedStateSaver is like Snapshot, but omits the idempotency keys. Package rafttest uses it to check that a failed
+// command has changed nothing, and even a failed command stores its key.
 func (m *machine) TypedStateSaver() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.state.(snapshotter).Snapshot()

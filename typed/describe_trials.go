@@ -13,7 +13,7 @@ type panicError struct {
 
 func (e panicError) Unwrap() error { return e.error }
 
-// TypedPanic returns the quoted value of the panic, and its stack.
+// TypedPanic returns the value with which the command has panicked, as quoted text, and the stack trace.
 func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.value, e.found.stack }
 
 // TypedTrial runs the command in e and rolls it back. If the command panics, TypedTrial returns the panic's value and

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// TypedSchema lists everything about the application that affects compatibility between releases, for rafttest.Schema.
-// For example, the key "state.Jobs.ID" may have the value "uint64". A value ends in "!" if arguments include the field
-// even when it is zero.
+// TypedSchema lists the application's types and settings, so that rafttest.Schema can check that two releases are
+// compatible. For example, it may map "state.Jobs.ID" to "uint64". The suffix "!" on a type marks a field that is
+// encoded in a command's argument even when it is zero.
 func (m *machine) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
@@ -45,7 +45,8 @@ func (m *machine) TypedSchema() map[string]string {
 	return l.values
 }
 
-// codecText identifies a codec by its encoding of a sample.
+// codecText describes the application's codec for rafttest.Schema. A custom codec has no name, so it is identified by
+// the bytes that it produces for a fixed sample value.
 func codecText(own *ownCodec) (text string) {
 	if own == nil {
 		return "MessagePack"

@@ -28,8 +28,8 @@ type DoOption struct {
 // A key is any string, such as one from crypto/rand.Text. The empty string means no key. All callers of a group share
 // one namespace of keys, so use service.Key for a key that a client has sent.
 func Key(key string) DoOption {
-	// A trailing colon suggests a bug: the caller has built the key as user + ":" + header, and the HTTP header was
-	// missing. Warn, but still use the key. It may be intentional, and ignoring it would let retries be applied twice.
+	// Warn about a key that ends in a colon. The caller has probably built it as user + ":" + requestID, with an empty
+	// request ID. Still use the key: it may be intentional, and ignoring it would let retries be applied twice.
 	if strings.HasSuffix(key, ":") && !warnedOfKey.Swap(true) {
 		slog.Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
 			"without one then share that key, and only the first is applied: use service.Key")
@@ -39,16 +39,16 @@ func Key(key string) DoOption {
 
 var warnedOfKey atomic.Bool
 
-// ExpiringKey is [Key] for a caller that stops retrying by a certain time. The group forgets the key soon after that
-// time instead of after an hour, and so has room for many more such keys each second. All attempts must have the same
+// ExpiringKey is like [Key], for a caller that stops retrying by a certain time. The group forgets the key soon after
+// that time instead of after an hour, so it can accept keys at a much higher rate. All attempts must have the same
 // expiry. service.Key returns this option for the requests of package client.
 //
-// The expiry is compared with the time of the log. A command that arrives later, and whose key is no longer known, does
-// not run. It fails with the outcome raft.Unknown, because an earlier attempt may have run. So a wrong clock or a delay
-// can make a command fail, but never makes it run twice.
+// The expiry is compared with the timestamp of the command's log entry. A late command whose key is no longer known
+// does not run. It fails with the outcome raft.Unknown, because an earlier attempt may have run. So a wrong clock or a
+// delay can make a command fail, but never makes it run twice.
 //
-// The key is an ordinary [Key] if the expiry is zero or about an hour away or more, while a member runs a release of
-// this library that lacks this option, and in [CommandOf.Encode].
+// The option acts as a plain [Key] if the expiry is zero, or is roughly an hour or more away. It also does so in
+// [CommandOf.Encode], and while any member runs a release of this library without ExpiringKey.
 func ExpiringKey(key string, expires time.Time) DoOption {
 	o := Key(key)
 	if key != "" && !expires.IsZero() {
@@ -62,8 +62,8 @@ func ExpiringKey(key string, expires time.Time) DoOption {
 // applied.
 func ExpectTerm(t raft.Term) DoOption { return DoOption{term: t} }
 
-// IndexTo makes Do store a log index in *index if it returns a result or [ErrRefused]. A query with
-// node.AtLeast of that index sees the command, on any member, even if it is a stale read:
+// IndexTo makes Do store the command's log index in *index, if Do returns a result or [ErrRefused]. Pass that index to
+// node.AtLeast to read your own write on any member, even with a stale read:
 //
 //	var at raft.Index
 //	job, err := enqueue.Do(ctx, n, payload, typed.IndexTo(&at))

@@ -1,6 +1,6 @@
-// Package typed replicates a Go type. The state is a struct, commands and queries are its methods,
-// and calls take and return their types. The package does the rest: encoding, locking, snapshots,
-// digests, checking backups, the version gate, and retries that are applied once.
+// Package typed replicates a Go type. The state is a struct, and commands and queries are its methods, with ordinary Go
+// values as arguments and results. The package does the rest: encoding, locking, snapshots, state digests, checking
+// backups, rejecting new commands until all members are upgraded, and deduplicating retries.
 //
 //	type Queue struct{ Jobs typed.Map[uint64, Job] }
 //
@@ -19,7 +19,7 @@
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
 //	jobs, err := list.Do(ctx, n, Filter{})
 //
-// A state can also act: see [Alarm] for timers, and [Feed] for watches and side effects.
+// See [Alarm] for replicated timers, and [Feed] for watches and side effects.
 //
 // Test with rafttest.New(t, 3, app.NewMachine). A program that starts its member itself gives
 // [App.NewMachine] and [App.Version] to node.Start.
@@ -46,9 +46,8 @@
 //
 // # Changing a released application
 //
-// Fields may be added and reordered. A field that is zero is not written, so members of the earlier
-// release are not affected until it is used. Use it only in new commands, which have [Since]. Keep
-// the earlier commands, and what they do: logs contain them. A member that meets a command or a
-// field that it does not know stops with [raft.ErrFormat], and continues once it is upgraded.
-// docs/VERSIONS.md has all the rules.
+// Fields may be added and reordered. A zero field is not encoded, so a new field does not affect members on the earlier
+// release until it is set. Set it only in new commands, and give those the option [Since]. Don't remove old commands or
+// change their behavior, because existing logs contain them. A member that encounters an unknown command or field stops
+// with [raft.ErrFormat], and continues once it is upgraded. docs/VERSIONS.md has all the rules.
 package typed

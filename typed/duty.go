@@ -20,7 +20,8 @@ import (
 // duty describes a task that only the leader runs: firing an [Alarm], sending a feed's events to a consumer, or
 // dropping old events.
 type duty struct {
-	name string // for messages, such as `the alarm "expire"`
+	// name identifies the task in logs and warnings, for example `the alarm "expire"`.
+	name string
 	// warning is the kind of health warning to raise when the task is overdue.
 	warning string
 	// begin is called when the member becomes leader. It returns the function that the worker calls repeatedly during
@@ -47,13 +48,15 @@ const (
 
 // worker runs one task of the leader, such as an alarm or the delivery of a feed's events, during one term.
 type worker struct {
-	member  bridge.Member[*node.Node]
-	term    raft.Term
-	ctx     context.Context // ends with the term
+	member bridge.Member[*node.Node]
+	term   raft.Term
+	// ctx is canceled when this member stops being the leader.
+	ctx     context.Context
 	name    string
 	warning string
 	step    step
-	// rest is the minimum pause after a call of step that found no work. Only the step function modifies it.
+	// rest is the minimum time that an idle worker waits before a state change makes it check for work again. Only the
+	// function w.step modifies it.
 	rest time.Duration
 
 	mu      sync.Mutex
@@ -113,8 +116,8 @@ func (w *worker) guard(f func() error) (err error) {
 	return f()
 }
 
-// retire reports whether the worker's goroutine may exit, which it may unless the state has changed since it last
-// checked for work. If so, retire sets a timer that restarts the goroutine when more work is due.
+// retire reports whether the worker's goroutine may exit. It returns false if the state has changed since the worker
+// last checked for work. Otherwise it sets a timer that restarts the goroutine when more work is due.
 func (w *worker) retire(idle time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,7 +133,7 @@ func (w *worker) retire(idle time.Duration) bool {
 	return true
 }
 
-// stop stops the timer. It is called when the worker's context ends.
+// stop cancels the worker's scheduled wake-up. It is called when this member stops being the leader.
 func (w *worker) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -180,8 +183,8 @@ func (w *worker) trouble() string {
 		return ""
 	}
 	backlog := w.backlog
-	// If the work is overdue because the group rejects the worker's command, name that cause in the warning. The
-	// default text would give misleading advice.
+	// If the task is overdue because the group rejects its command, say so in the health warning. The task's own text,
+	// w.backlog, would point the operator to the wrong cause.
 	if errors.Is(w.lastErr, raft.ErrVersion) {
 		backlog = "the group does not accept its command yet; finish the upgrade"
 	} else if final {

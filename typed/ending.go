@@ -26,8 +26,8 @@ func (m *machine) Ended() bool { return m.ended.Load() }
 // AwaitBackup implements bridge.Staged.
 func (m *machine) AwaitBackup() {
 	m.staged.Store(true)
-	// Run no background work until the backup is restored, because the backup may be marked to suspend all side
-	// effects.
+	// Don't run the [Background] functions while this new group waits for a backup to be restored into it. The backup
+	// may turn out to have a flag that forbids side effects.
 	m.suspendBackground()
 }
 

@@ -12,9 +12,12 @@ import (
 
 // The format of commands and snapshots is in docs/internals/FORMAT.md.
 const (
-	commandMagic  = "\xc1t" // no text, JSON or MessagePack begins like this
+	// commandMagic is the prefix of every encoded command. No valid UTF-8, JSON or MessagePack starts with the byte
+	// 0xc1, so other data is not mistaken for a command.
+	commandMagic  = "\xc1t"
 	formatVersion = 1
-	flagsOffset   = len(commandMagic) + 1 // where a command has its flags
+	// flagsOffset is the position of the flags byte in an encoded command.
+	flagsOffset = len(commandMagic) + 1
 
 	flagOwnCodec = 1 << 0
 	// flagKey marks a command that has an idempotency key.
@@ -33,12 +36,13 @@ const (
 	flagStaged = 1 << 2
 	// flagHeld marks the snapshot of a group whose side effects are suspended until [Release].
 	flagHeld = format.TypedHeld
-	// flagInFile marks a snapshot whose stream ends after the flags. The content is in the snapshot's file
-	// format.TypedFile.
+	// flagInFile marks a snapshot whose main stream has only a header. The actual data is in an attached file, whose
+	// name is format.TypedFile.
 	flagInFile = format.TypedInFile
 )
 
-// envelope is a command as it is in the log.
+// envelope is the decoded form of a command's log entry: the command's name, its encoded argument, and metadata such as
+// the idempotency key.
 type envelope struct {
 	ownCodec bool
 	atomic   bool // the command is rolled back if its method returns an error
@@ -47,7 +51,8 @@ type envelope struct {
 	keyed    bool
 	// key is the hash of the idempotency key. It is valid only if keyed is true.
 	key hash
-	// limits are the sender's [KeyLimits]. They are valid only if keyed is true.
+	// limits are the [KeyLimits] of the process that has sent the command. They are in the log entry so that all
+	// members use the same limits. They are valid only if the command has an idempotency key.
 	limits limits
 	arg    []byte
 
@@ -57,12 +62,12 @@ type envelope struct {
 
 	// expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	expires int64
-	// expiryOmitted says that the caller's key has an expiry, but that the command omits it because older members could
-	// not decode it.
+	// expiryOmitted is true if the command has an [ExpiringKey], but the sender has left out the expiry time because
+	// older members could not decode it.
 	expiryOmitted bool
 }
 
-// hash is half of a SHA-256.
+// hash is a SHA-256 hash, truncated to its first 16 bytes.
 type hash [16]byte
 
 func hashOf(b []byte) hash {
@@ -88,8 +93,8 @@ func (c *envelope) append(b []byte) []byte {
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
 		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
 	b = binary.AppendUvarint(b, c.since)
-	// Signal expiryOmitted by adding a redundant zero byte to the varint that was just written. Older members decode
-	// the same number either way, whereas they would reject a new flag bit.
+	// Encode the boolean c.expiryOmitted by padding the preceding varint with a redundant zero byte. Older members
+	// would reject a new flag bit, but they decode the padded varint as the same number.
 	if c.expiryOmitted {
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)
@@ -163,10 +168,11 @@ func appendBytes[T string | []byte](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// fields decodes numbers and strings in sequence. Reading past the end returns zero values.
+// fields reads varints and length-prefixed strings from a byte slice. Reading past the end returns zero values.
 type fields struct {
-	rest  []byte
-	short bool // a read went past the end
+	rest []byte
+	// short is true once a read has gone past the end of the input.
+	short bool
 }
 
 func (r *fields) number() uint64 {

@@ -18,11 +18,12 @@ import (
 //			func(j NewJob) (string, bool) { return j.Payload, j.Priority == 0 },
 //			func(j Job) Job { return j }))
 //
-// The first function returns the old command's argument for the same request, and false if the old command can't
-// serve that request. Such a call still fails with raft.ErrVersion. The second function converts the old result.
+// The first function converts the new command's argument into the old command's. It returns false if the old command
+// can't serve the request, and the call then fails with raft.ErrVersion. The second function converts the old command's
+// result into the new command's.
 //
-// The option includes [Replaces]: a retry with a [Key] gets the result of its first attempt, whichever of the two
-// commands that was.
+// Fallback implies [Replaces]: a retry with a [Key] gets the result of its first attempt, even if that attempt was sent
+// as the old command.
 func Fallback[A, R, OldA, OldR any](
 	old *CommandOf[OldA, OldR], argument func(A) (OldA, bool), result func(OldR) R,
 ) Option {
@@ -78,7 +79,8 @@ func (m *method) setFallback(f *fallback) error {
 	return nil
 }
 
-// doOrFallBack sends the command, or its fallback if the group can't take the command yet.
+// doOrFallBack sends the command. If the group's application version is still too low for it, doOrFallBack sends the
+// older command from the [Fallback] option instead.
 func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	err := m.do(ctx, to, arg, o, result)
 	if m.fallback == nil || !isTooEarly(err) {
@@ -88,8 +90,8 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	// argument. Fall back only in the first case, because the old command would drop the new field. To find the cause,
 	// send a no-op that requires the same version as the command.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
-		// The group's version is high enough. It may have risen only after the first attempt, so send the new command
-		// once more.
+		// The command was rejected with ErrVersion, but the group's application version is high enough now. The version
+		// may have risen in the meantime, so try the command once more.
 		return m.do(ctx, to, arg, o, result)
 	} else if !isTooEarly(probe) {
 		return err

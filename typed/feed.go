@@ -16,8 +16,8 @@ import (
 )
 
 // ErrCursor means that a [Feed] can't continue from a cursor without a gap. Either the events after the cursor were
-// dropped, or a restore has discarded the cursor's event, or the cursor belongs to another feed. Read the state again,
-// and follow from the [Log.End] that comes with it.
+// dropped, or a restore has discarded the cursor's event, or the cursor belongs to another feed. To recover, run a
+// query that returns both the current data and [Log.End], and follow the feed from that new cursor.
 var ErrCursor = errors.New("the feed can't continue from this cursor")
 
 // Event is an event that a command has added with [Log.Append], as readers of a [Feed] receive it.
@@ -36,7 +36,7 @@ type Event[T any] struct {
 	History string `json:"history,omitempty" codec:"-"`
 }
 
-// Batch is what a reader of a [Feed] gets at a time.
+// Batch is a list of events that [FeedOf.Follow] yields in one iteration, with the cursor from which to continue.
 type Batch[T any] struct {
 	Events []Event[T] `json:"events"`
 	// Cursor is where to continue. It also advances past events whose keys don't match the prefix.
@@ -60,8 +60,8 @@ type feed struct {
 	deliveries []destination
 }
 
-// Feed registers a [Log] of the state, so that readers can follow it, and the leader can deliver
-// it. The function returns that field:
+// Feed publishes the events in a [Log] field of the state. Readers can then stream them with [FeedOf.Follow], and the
+// leader can push them to consumers with [FeedOf.Deliver]. The function argument returns the address of the field:
 //
 //	var news = typed.Feed(app, "news", func(s *Store) *typed.Log[Change] { return &s.News })
 //
@@ -99,8 +99,10 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
-	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil) // can't fail for our own type
-	// app.add fails only once a state machine exists, and then the call of Query above would already have panicked.
+	// Ignore the error, because pollAnswer is a fixed type that can always be encoded.
+	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil)
+	// Ignore the error. app.add fails only if registration is closed, and in that case the calls above have already
+	// panicked.
 	_ = app.add(func() {
 		query.method.feed = len(app.feeds) + 1
 		app.feeds = append(app.feeds, f)

@@ -16,31 +16,31 @@ import (
 // message to discard them.
 var ErrUndelivered = bridge.ErrUndelivered
 
-// backlog is what a member knows about the undelivered events of one feed. It decides only which commands the leader
-// admits to the log, so members need not agree on it.
+// backlog tracks the undelivered events of one feed, so that the leader can reject new commands when there are too
+// many. It does not affect how entries are applied, so it may differ between members.
 type backlog struct {
 	// waiting counts the undelivered events. An event counts once for each consumer that has yet to receive it.
 	waiting atomic.Uint64
-	// full is non-nil while too many events are waiting for some consumer. The leader then rejects commands that append
-	// events with this error.
+	// full is the error that the leader returns for commands that append events, while some consumer has too many
+	// undelivered events. At other times it is nil.
 	full atomic.Pointer[error]
-	// appenders is the set of commands (*method) that this member has seen append events to the feed. While too many
-	// events are undelivered, the leader rejects only these commands. So a command that just calls [Log.SetLimit] still
-	// works. The set is not persisted, so each command may get through once more after a restart.
+	// appenders is the set of commands (*method) that are known to append events to the feed. While too many events are
+	// undelivered, the leader rejects only these commands, so others can still call [Log.SetLimit] to make room. The
+	// set is empty after a restart, and a command is added when this member first sees it append an event.
 	appenders sync.Map
 }
 
-// lackedDeliveries describes event consumers whose progress is recorded in the state, but which this program has not
-// registered with [FeedOf.Deliver]. The member can't tell whether a newer release has added them, or its own release
-// has removed them.
+// lackedDeliveries describes the event consumers that the replicated state lists, but that this binary has not
+// registered with [FeedOf.Deliver]. Their events still count as undelivered, because the member can't tell whether the
+// consumers are obsolete or belong to a newer release.
 type lackedDeliveries struct {
-	// names lists the unregistered consumers for which events are still waiting.
+	// names lists the consumers that have undelivered events, but no [FeedOf.Deliver] callback in this binary.
 	names   []string
 	waiting uint64
 }
 
-// add extends d with the consumers that are recorded in l, but missing from known, the list that this program has
-// registered. Like append, it accepts a nil d and returns the result.
+// add adds to d each consumer that l lists but this binary has not registered. The second argument lists the registered
+// consumers. Like append, add accepts a nil d and returns the result.
 func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(known, p.name) >= 0 {
@@ -71,8 +71,8 @@ func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	}
 }
 
-// feedsChanged wakes readers and updates the backlogs after a change of the state. The caller holds the machine's write
-// lock.
+// feedsChanged is called after the state has changed. For each [Feed], it wakes the readers that wait for new events,
+// and recounts the undelivered events. The caller holds the state machine's write lock.
 func (a *actor) feedsChanged(state any) {
 	var lacked *lackedDeliveries
 	for i, f := range a.feeds {
@@ -102,8 +102,8 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs is part of the error messages about undelivered events in a restored group whose side effects are
-// suspended. It warns the operator that resuming them with [Release] may repeat the original group's side effects.
+// releaseActs is a warning in the error messages of a group that was restored from a backup with its side effects
+// suspended. Calling [Release] on such a copy may repeat side effects that the original group has already performed.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {

@@ -29,17 +29,18 @@ const sendTimeout = time.Minute
 // sendGrace is how long a member waits for a user's callback to return after canceling its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the command with which the leader records how many of a feed's events it has sent to each consumer
-// registered with [FeedOf.Deliver]. Applying it also drops old events. It lists even consumers that have received
-// nothing yet, so that events are kept for them.
+// receipt is the internal command with which the leader replicates how far it has sent a feed's events to each
+// consumer; see [FeedOf.Deliver]. Applying it also drops old events. A consumer is listed even before it has received
+// anything, so that its events are not dropped.
 //
-// The leader does not propose this command until the feed has an event. So adding an unused feed is safe even if older
-// members don't know the command.
+// The leader proposes no receipt until the feed has an event. So an upgrade can safely add an unused feed, although
+// older members don't know this command.
 type receipt struct {
 	// Deliveries maps each consumer's name to the cursor of the last event sent to it. An empty cursor leaves the
 	// recorded progress unchanged.
 	Deliveries map[string]Cursor
-	// Ended names the consumers to forget, because the leader's program no longer registers them.
+	// Ended names the consumers for which the [Log] should stop keeping events, because the leader's binary no longer
+	// registers them.
 	Ended []string
 }
 
@@ -165,8 +166,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	return 0, nil
 }
 
-// call passes events to the user's send function. If that function hangs, call keeps waiting until the leader's term
-// has ended, so that calls never overlap within a term.
+// call passes events to the user's [FeedOf.Deliver] callback, and waits for it to return. A callback that hangs is
+// abandoned only after this member has lost leadership, so two callbacks for one consumer never overlap within a term.
 func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
@@ -231,13 +232,12 @@ func (f *feed) cleaning() duty {
 	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
 }
 
-// needsCleaning reports whether the leader should propose a command that drops old events, or updates the log's list of
-// consumers. The argument lists the consumers that this program has registered. The first result names the consumers to
-// remove.
+// needsCleaning reports whether the leader should propose a command to drop old events, or to add or remove consumers
+// of the log. It takes the consumers that this binary has registered, and also returns the names of those to remove.
 //
-// During an upgrade, successive leaders may have different consumers, and none should lose events. So a consumer is
-// added as soon as the log has an event. An unregistered consumer is removed only when its undelivered events reach the
-// size limit.
+// Consumers are added early and removed late, so that none loses events if old and new binaries take turns as leader. A
+// consumer is added as soon as the log has an event. One that this binary lacks is removed only when its undelivered
+// events reach the maximum size.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

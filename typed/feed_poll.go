@@ -12,18 +12,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A reader of a feed polls. The replica keeps nothing between two polls, so any replica can answer
-// the next one.
+// This file serves the long polls with which [FeedOf.Follow] reads events. A replica keeps no state about a reader
+// between polls, so any replica can answer the next poll.
 
-// poll asks for the events after a cursor.
+// poll is a feed reader's request for the events after a cursor.
 type poll struct {
 	Prefix string
 	After  Cursor
-	Wait   bool // block until there is an event, or the replica has confirmed that it is up to date
+	// Wait makes the request a long poll. If no event matches, the replica waits a few election timeouts for one.
+	// Before it returns an empty answer, it checks that it is still in contact with its group.
+	Wait bool
 }
 
-// polled is the result type with which a feed's polling query is registered. Don't change it: users have it in their
-// golden files from rafttest.Schema, and replicas on release 7 of this library would reject the query.
+// polled is the declared result type of the internal query that reads a feed's events. It must not change. A change
+// would fail users' rafttest.Schema tests, and make replicas on release 7 of this library reject the query.
 type polled Batch[[]byte]
 
 // pollAnswer is a replica's response to a feed reader's request for events. It must stay decodable as [polled], the
@@ -38,16 +40,17 @@ type pollAnswer struct {
 }
 
 const (
-	// maxBatchEvents and maxBatchBytes limit a batch. Only a batch with the events of a single command may exceed them.
+	// maxBatchEvents and maxBatchBytes limit how many of a feed's events a reader or consumer gets at once. If a single
+	// command has appended more than that, its events still form one batch.
 	maxBatchEvents, maxBatchBytes = 1000, 256 << 10
-	// maxAnswerBytes limits the answer to a poll, so that it fits into a message. An answer ends at this size even
-	// between two events of one command.
+	// maxAnswerBytes limits the size of the events in one response to a feed reader, so that the response fits into a
+	// network message. This limit applies even if it splits the events of one command.
 	maxAnswerBytes = 4 << 20
 )
 
-// read returns a batch of the events after p whose keys start with prefix, and the position to continue from. It never
-// splits the events of one command. The last argument is the maximum number of events, which only a batch from a single
-// command may exceed.
+// read returns a batch of the events after p whose keys start with prefix, and the position to continue from. The int
+// argument limits the number of events. The events of one command are never split, even if they alone exceed that
+// limit.
 func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], position) {
 	var batch []Event[[]byte]
 	events, bytes := l.after(p.count), 0
@@ -105,7 +108,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		return pollAnswer{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
 	}
 	readers := &a.readers[feed]
-	// The variable current becomes true once this call has waited for the member to catch up with the leader.
+	// Read the feed until there is an answer. The loop variable records whether this call has already waited for the
+	// member to catch up with the leader.
 	for current := false; ; {
 		var events []Event[[]byte]
 		var history string
@@ -128,8 +132,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			return pollAnswer{}, err
 		case gap != nil && current:
 			return pollAnswer{}, gap
-		// The cursor is empty, or is not in this member's event log. This member may just be lagging, so catch up and
-		// try again.
+		// Catch up with the leader, and try again. A cursor that is not in the event log may just be ahead of this
+		// member. An empty cursor means the end of the feed, which only an up-to-date member knows.
 		case gap != nil || !valid:
 			err, current = a.catchUp(ctx), true
 		case waiting == nil:
@@ -184,8 +188,8 @@ func (a *actor) await(ctx context.Context, r *readers, w *waiting) (position, bo
 type readers struct {
 	mu       sync.Mutex
 	byPrefix map[string]*waiting
-	// lengths counts the keys of byPrefix by their length. To match an event's key, only its prefixes of these lengths
-	// need to be looked up.
+	// lengths maps a length to the number of prefixes in byPrefix that are that long. It speeds up finding the readers
+	// of an event, because only prefixes of these lengths need to be looked up.
 	lengths map[int]int
 	// at is how far the event log has been scanned for the waiting readers. No new event up to this position matches
 	// their key prefixes.

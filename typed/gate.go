@@ -13,9 +13,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Members exchange schemas that describe what their programs can decode. The leader checks each command against them
-// (the gate), so that no command enters the log that would stop a member. The core replicates the schemas, and this
-// file builds and interprets them.
+// This file keeps a command out of the log if some member could not decode it, because applying it would stop that
+// member. Each member publishes a schema, which describes its commands and types. The Raft core replicates the schemas,
+// and the leader checks each new command against all of them.
 
 // maxSchemaBytes is the size limit that the Raft core imposes on a member's description of its types. That is enough
 // for about a thousand fields.
@@ -31,15 +31,15 @@ type schema struct {
 	outline *pack.Outline
 }
 
-// schemas holds the descriptions of which commands and types each member can decode: this program's own, and a cache of
-// those that other members have published.
+// schemas holds this member's schema, and caches the schemas of other members. A schema describes the commands and
+// types that a member can decode.
 type schemas struct {
 	// own describes this program's commands and types. It is set when the first state machine is created.
 	own *schema
 
 	mu sync.Mutex
-	// others caches the decoded schemas of other programs, keyed by their encoding. The value is nil for a schema that
-	// can't be decoded.
+	// others caches the type descriptions (schemas) that other members have published. It maps the encoded form to the
+	// decoded form, or to nil if decoding has failed.
 	others map[string]*schema
 }
 
@@ -126,8 +126,8 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			// The member being checked is too old to decode an idempotency key with an expiry, although the group
-			// already accepts such keys. This happens just after that member was downgraded.
+			// Reject the command, because a member is too old to decode its [ExpiringKey]. In a group that already uses
+			// such keys, this happens just after that member was downgraded.
 			return errNoExpiry
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
@@ -162,8 +162,8 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:
 		err = s.outline.Check(c.name, c.arg)
-	// Skip the check, because this member lacks the command or the custom codec, and can't decode the argument. The
-	// command is still rejected, by the call of checkCommand for this member's own schema.
+	// The leader lacks the command or its custom codec, so it can't check the argument for another member. No error is
+	// needed here: the leader also calls checkCommand for itself, and that call rejects the command.
 	case own == nil || r.codec == nil:
 	case s == r.schemas.own:
 		err = own.args.checkForeign(nil, c.name, c.arg)

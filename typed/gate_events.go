@@ -11,10 +11,10 @@ import (
 // its types, but a [Log] field appears there only as opaque bytes. So the schema lists each feed's event type
 // separately.
 
-// eventsName returns the name under which a schema has the type of a feed's events.
+// eventsName returns the key for a feed's event type in a schema, the list of types that a member publishes.
 func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
 
-// feedEvents is the log of a feed, as it was when a snapshot began.
+// feedEvents holds the name of a [Feed], and the events that it had when a snapshot began.
 type feedEvents struct {
 	feed string
 	log  eventLog
@@ -41,8 +41,8 @@ func (s *schema) checkEvents(all []feedEvents) error {
 	return nil
 }
 
-// checkKeeps returns an error if s can't represent all data that an earlier release may have stored, because a field of
-// the state or of an event was removed, or its type has changed.
+// checkKeeps compares the types of two releases of the application. It returns an error if the later release, s, could
+// lose stored data, because it has removed a field of the state or of an event, or has changed a field's type.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")
@@ -56,7 +56,8 @@ func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	return nil
 }
 
-// check returns an error unless every event in l could be decoded into the named type in o.
+// check verifies that every event in l could be decoded into a given type. o is a set of type descriptions, and name
+// selects the type.
 func (l *eventLog) check(o *pack.Outline, name []byte) error {
 	var value []byte
 	for i := range l.events {

@@ -29,13 +29,13 @@ type otherProgram struct {
 	*schema
 	members []raft.PeerID
 	voters  int
-	// earlier is true if this release of the application appeared in the group before the release that the local member
-	// runs.
+	// earlier is true if these members run an older release of the application than the local member, judging by the
+	// order in which the releases appeared in the group.
 	earlier bool
 }
 
 // otherPrograms finds the members in conf whose application has other commands or types than this member's, and groups
-// them by schema. self is this member's ID. If it is empty, as in a test without a member, so is the result.
+// them by schema. self is this member's ID. In a test without a member, self is "" and the result is empty.
 func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
 	if self == "" {
 		return otherPrograms{}
@@ -59,11 +59,11 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 	return others
 }
 
-// checkSaved returns an error if at least half of the voters run older releases of the application that are
-// incompatible with the state. No snapshot or digest may then be written.
+// checkSaved is called before a snapshot or a digest is written, to keep an upgrade reversible. It returns an error if
+// at least half of the voters run older releases of the application that are incompatible with the state.
 //
-// Fewer such voters don't prevent a snapshot, because one dead member could then block log compaction forever. Newer
-// releases are not checked, so that upgrading the first member does not block the others.
+// A smaller share of voters can't veto a snapshot, or else one dead member could block log compaction forever. Newer
+// releases have no veto either, or else the first upgraded member could block the others' snapshots.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
@@ -93,7 +93,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 	return nil
 }
 
-// checkBackup returns an error unless every member could restore a state.
+// checkBackup returns an error if a member that runs another release of the application could not restore a backup. The
+// arguments are the backup's header flags, encoded state and events.
 func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents) error {
 	for _, p := range o.list {
 		if err := cmp.Or(p.checkState(context.Background(), flags, pack.Finished(state)), p.checkEvents(events)); err != nil {
@@ -104,8 +105,8 @@ func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents
 	return nil
 }
 
-// checkState returns an error if a program with the schema s could not restore a snapshot with the given header flags
-// and state. state is nil if the user's own Snapshot method writes the snapshot.
+// checkState returns an error if the member whose types s describes could not restore a snapshot. The arguments are the
+// snapshot's header flags and encoded state. The state is nil if the user's own Snapshot method writes it.
 func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
 	case flags&flagExpiry != 0 && !s.knowsControl():

@@ -24,11 +24,12 @@ func (a *actor) history() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// NotesRestore implements bridge.RestoreNoter. It allows recording the log index at which a backup is restored only if
-// c has schemas, and all are from release 8 or later of this library.
+// NotesRestore implements bridge.RestoreNoter. It reports whether to record the log index at which a backup is
+// restored. That requires release 8 or later of this library on every member that has published its schema in c, and at
+// least one such member.
 //
-// [Event].History is computed from that index, and must be equal on all members. A member on release 7 would forget the
-// index at its next snapshot, and so compute a different value even after its upgrade.
+// A member on release 7 would forget the index at its next snapshot. [Event].History is derived from the index, so it
+// would then differ between members, even after an upgrade.
 func (m *machine) NotesRestore(c raft.Configuration) bool {
 	return len(c.Schemas) > 0 && !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return !m.app.schemas.find(s.Data).knowsControl()

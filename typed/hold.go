@@ -52,8 +52,8 @@ func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	return nil, false
 }
 
-// unlessHeld wraps one of the leader's tasks so that it does nothing while the group's side effects are suspended. The
-// task runs again when [Release] is applied, because every applied command wakes it.
+// unlessHeld wraps a task of the leader, such as an alarm, so that it does nothing while the group's side effects are
+// suspended. The task needs no timer to resume: [Release] is a command, and every applied command wakes all tasks.
 func (a *actor) unlessHeld(w *worker, next step) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		if a.Held() {

@@ -35,21 +35,24 @@ type keyTable struct {
 	numbers map[hash]uint64
 	// first is the sequence number of records[0], the oldest unexpired key.
 	first uint64
-	// indexed is t.records, preceded by the expired records whose keys have yet to be deleted from t.numbers.
-	indexed      []keyRecord
-	replyBytes   uint64
-	droppedBytes uint64 // size of the dropped replies that the backing array of replies still references
+	// indexed starts with the expired records that have yet to be deleted from the map t.numbers, which is cleaned up
+	// gradually. The rest of the slice is t.records.
+	indexed    []keyRecord
+	replyBytes uint64
+	// droppedBytes is the size of the replies that were sliced off the front of t.replies. They can't be garbage
+	// collected until that slice is copied.
+	droppedBytes uint64
 }
 
-// keyList is the part of a [keyTable] that is saved. Its slices only grow at the end and shrink at
-// the start, so a copy of it is a snapshot.
+// keyList is the part of a [keyTable] that is saved in snapshots. The elements of its slices are never modified, so a
+// shallow copy stays valid while commands continue.
 type keyList struct {
-	// keep is how long an idempotency key is remembered, in milliseconds. For keys without their own expiry, it is the
-	// [KeyLimits] setting in the last command that had a key.
+	// keep is how long an idempotency key is remembered, in milliseconds. For plain keys (see [Key]), every command
+	// with a key updates it to the [KeyLimits] setting of the command's sender.
 	keep    uint64
 	records []keyRecord // the oldest first
-	// replies holds the replies of the newest records, in the same order. It is shorter than records once old replies
-	// have been dropped.
+	// replies holds the cached replies for the last len(replies) idempotency keys in l.records, in the same order. The
+	// replies of older keys were dropped to save memory.
 	replies []string
 }
 
@@ -59,8 +62,9 @@ type keyRecord struct {
 	at int64
 }
 
-// sweepKeys is how many expired keys one command deletes from the map. Deleting a million keys at once would block
-// every member for most of a second. A command adds only one key, so the map stays bounded.
+// sweepKeys limits how many expired idempotency keys are deleted from the map keyTable.numbers for each applied
+// command. Deleting a million keys at once would block every member for most of a second. The cleanup keeps up, because
+// a command adds only one key.
 const sweepKeys = 64
 
 // expire forgets the keys whose time has passed.
@@ -87,8 +91,9 @@ func (t *keyTable) expire(now int64) {
 	t.indexed = t.indexed[swept:]
 }
 
-// dropReplies drops the oldest replies while tooMany returns true. A snapshot may share the backing array, so its
-// elements can't be cleared. Instead the array is copied before the dropped replies retain much memory.
+// dropReplies drops the oldest cached replies while tooMany returns true. It can't free them by clearing the slice's
+// elements, because a snapshot may share the backing array. Instead, it moves the remaining replies to a new array once
+// enough bytes were dropped.
 func (t *keyTable) dropReplies(tooMany func() bool) {
 	for tooMany() {
 		size := uint64(len(t.replies[0]))
@@ -164,7 +169,7 @@ func (t *keyTable) trim(l limits) {
 	t.dropReplies(func() bool { return t.replyBytes > l.resultBytes })
 }
 
-// write encodes the list. The caller gets any error from w.Flush.
+// write encodes the idempotency keys and their replies to w. Write errors surface when the caller flushes w.
 func (l keyList) write(w *bufio.Writer) {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, l.keep), uint64(len(l.records)))
 	_, _ = w.Write(b)

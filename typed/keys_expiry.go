@@ -16,10 +16,10 @@ import (
 // also in a replay, and a command never runs after its key was forgotten.
 //
 // Release 7 of this library can't decode an expiry. While a member may run that release, the leader rejects such
-// commands, and the sender resends them with envelope.expiryOmitted set instead of the expiry.
+// commands. The sender then resends them without the expiry, and sets envelope.expiryOmitted.
 //
-// Once the group has applied a command with an expiry, it rejects commands with expiryOmitted. Another attempt of the
-// same request may have included the expiry, so its key may be forgotten already, and the request could run twice.
+// Once the group has applied any command with an expiry, it rejects commands with expiryOmitted. Otherwise a request
+// could run twice: first with its expiry, and again without it after the key has expired and was forgotten.
 
 var (
 	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
@@ -37,8 +37,8 @@ func (m *machine) admitsExpiry() bool {
 	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
 }
 
-// attemptExpiring sends a command that has an [ExpiringKey]. cmd is encoded without the key's expiry time, and
-// attemptExpiring adds it if all members can decode it.
+// attemptExpiring sends a command that has an [ExpiringKey]. It adds the key's expiry time to cmd, unless some member
+// is too old to decode that field.
 func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
 	// Decoding can't fail, because this package has just encoded cmd.
 	e, _ := decodeEnvelope(cmd)
@@ -48,9 +48,9 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	}
 	if mayTakeExpiry(to) {
 		err := send(o.expires)
-		// Return unless the command was rejected because a member is too old to decode the key's expiry. In that case,
-		// resend it below without the expiry. Such a rejection is ErrVersion, or ErrFormat if the leader itself is too
-		// old.
+		// If a member is too old to decode the key's expiry, continue below, and resend the command without it. The
+		// leader reports that case as ErrVersion, or as ErrFormat if it is too old itself. Return any other result to
+		// the caller.
 		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
 			return err
 		}
@@ -62,9 +62,10 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	return err
 }
 
-// mayTakeExpiry reports whether the target seems new enough to accept an [ExpiringKey]. For a standalone group this
-// only saves a round trip, because the leader checks again. In a cluster this check is essential: every process must
-// support such keys, and a group's leader knows only its own members.
+// mayTakeExpiry reports whether the target seems to run a library release that supports [ExpiringKey].
+//
+// For a standalone group this only saves a round trip, because the leader checks again. In a cluster, all processes
+// must support such keys. A group's leader knows only its own members, so it can't replace this check.
 func mayTakeExpiry(to Target) bool {
 	if r := routerOf(to); r != nil {
 		return r.KeysMayExpire()

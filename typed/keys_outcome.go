@@ -8,18 +8,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// failureWithKey adds the warning [bridge.ErrKeyUnchecked] to the error of a rejected command that has an idempotency
-// key.
+// failureWithKey adds [bridge.ErrKeyUnchecked] to the error of a rejected command that has an idempotency key. That
+// warns the caller that an earlier call with the same key may have been applied, although this call has the outcome
+// [raft.NotAppended].
 //
-// The outcome [raft.NotAppended] describes only this call: an earlier call with the same key may have been applied.
-// Most rejections happen before the key is looked up, so they can't rule that out. The warning is omitted if the error
-// shows that the key was looked up.
+// Most rejections need the warning, because they happen before the key is looked up. The others are returned unchanged.
 func failureWithKey(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, bridge.ErrKeyUnused) {
 		return err
 	}
 	refusal, ok := err.(*raft.Error)
-	// The error has another type if the user's own [Target] implementation has wrapped it.
+	// err may not be a *raft.Error if the user's own [Target] implementation has wrapped it.
 	if !ok {
 		return fmt.Errorf("%w; %w", err, bridge.ErrKeyUnchecked)
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// keyPressure tells the health check how full the store of idempotency keys is. It holds the times at which expiring
-// keys will bring the store below 75% (high) and below 100% (full) of its capacity. A simple count would never fall in
-// an idle group, because expired keys are only removed when a command is applied.
+// keyPressure tells the health check how full the store of idempotency keys is. The store stays at least 75% full until
+// the time p.high, and completely full until the time p.full. These are times instead of a count, because an idle group
+// never removes its expired keys, so a count would never fall.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 func (p *keyPressure) note(s *keyStore, l limits) {

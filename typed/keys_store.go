@@ -26,8 +26,8 @@ type keyStore struct {
 	usesExpiry bool
 }
 
-// These bound how long an [ExpiringKey] is remembered, in milliseconds. A key whose expiry is further away than
-// longestLifetime is treated as a plain [Key].
+// These constants are the shortest and the longest time for which an [ExpiringKey] is remembered, in milliseconds. A
+// key that expires later than that is treated as a plain [Key].
 const (
 	shortestLifetime = 8 * 1000
 	longestLifetime  = 3584 * 1000
@@ -36,8 +36,8 @@ const (
 // roundLifetime rounds the retention time of an idempotency key up to 8, 10, 12, 14, 16, 20, ... seconds (three
 // significant bits). The argument and the result are in milliseconds.
 //
-// Each distinct retention time needs its own table. Rounding limits them to 36 tables, at the cost of keeping a key up
-// to 25% longer. It is part of the stored format, and must not change.
+// Each distinct retention time needs its own table of keys. With rounding there are at most 36 tables, but a key may be
+// kept up to 25% longer. The rounding is part of the stored format, and must not change.
 func roundLifetime(millis uint64) uint64 {
 	seconds := (max(millis, shortestLifetime) + 999) / 1000
 	step := uint64(1) << (bits.Len64(seconds) - 3)
@@ -53,8 +53,8 @@ func lifetime(c *envelope, now int64) uint64 {
 	return roundLifetime(uint64(c.expires - now))
 }
 
-// advance is called before c is applied. It adopts the retention time for idempotency keys that c carries, and removes
-// the keys that have expired by now.
+// advance removes the expired idempotency keys before the command c is applied. If c has a key, it also carries its
+// sender's setting for how long keys are kept, and advance adopts that setting first.
 func (s *keyStore) advance(c *envelope, now int64) {
 	if c.keyed {
 		s.ordinary.keep = c.limits.keep
@@ -68,9 +68,8 @@ func (s *keyStore) advance(c *envelope, now int64) {
 	}
 }
 
-// recall returns the reply for a command whose idempotency key was used before, and otherwise nil. It has to search all
-// tables. The first attempt's table was chosen by the time then left until the key's expiry, which can't be derived
-// from the retry.
+// recall returns the reply for a command whose idempotency key was used before, and otherwise nil. It searches all
+// tables, because a key's table depends on when the first attempt was applied, which a retry does not reveal.
 func (s *keyStore) recall(key, command hash) []byte {
 	for i := range s.expiring {
 		if reply := s.expiring[i].recall(key, command); reply != nil {
@@ -80,9 +79,9 @@ func (s *keyStore) recall(key, command hash) []byte {
 	return s.ordinary.recall(key, command)
 }
 
-// timeLeft returns for how much longer the idempotency key of c protects c from being applied again. The result is
-// negative if the key is unused. It is 0 if the key's expiry has passed, so that the store can't tell whether it was
-// used.
+// timeLeft returns for how much longer the store would keep a retry of the command c from running. The result is
+// negative if c's idempotency key is unused. It is 0 if the key has expired, in which case the store can't tell whether
+// c has run.
 func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	const forever = time.Duration(math.MaxInt64)
 	if c.expiryOmitted && s.usesExpiry {
@@ -92,8 +91,8 @@ func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 		if r, known := s.expiring[i].find(c.key); known {
 			forgottenAt := r.at + int64(s.expiring[i].keep)
 			if c.expires != 0 && c.expires <= forgottenAt {
-				// The command can never run again. Retries get the stored reply until forgottenAt, and after that they
-				// are rejected as expired.
+				// This command can never run twice, because its idempotency key is remembered at least until its
+				// expiry. A retry either gets the stored reply, or is rejected as expired.
 				return forever
 			}
 			return max(time.UnixMilli(forgottenAt).Sub(now), 0)
@@ -116,9 +115,8 @@ func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 	}
 	switch {
 	case c.expiryOmitted && s.usesExpiry:
-		// The sender has left out the expiry of the idempotency key for the sake of old members, but the group now
-		// supports expiries. Make it resend the command with the expiry. Otherwise the request could run twice, if
-		// another attempt included the expiry and its key is already forgotten.
+		// Make the sender resend the command with the expiry time of its idempotency key, which the group now supports.
+		// Without the expiry, a late retry whose key is already forgotten would look like a new request, and run twice.
 		return []byte{replyNeedsExpiry}
 	case c.expires != 0 && r.at > c.expires:
 		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
@@ -178,8 +176,8 @@ func (s *keyStore) expiringCount() (count uint64) {
 	return count
 }
 
-// fewerExpiringAt returns a time, in Unix milliseconds, by which fewer than n of the current keys from [ExpiringKey]
-// will remain. It may be later than the earliest such time. The result is 0 if there are already fewer than n.
+// fewerExpiringAt estimates when the number of stored keys from [ExpiringKey] will drop below n, if none are added. The
+// result is in Unix milliseconds, and may be too late but never too early. It is 0 if the number is already below n.
 func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	count := s.expiringCount()
 	if n == 0 || count < n {
@@ -189,8 +187,8 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	for i := range s.expiring {
 		at = max(at, s.expiring[i].fewerAt(1))
 	}
-	// So far, the result is the time at which all tables are empty. Lower it if the expiries in a single table bring
-	// the total below n sooner.
+	// The time at which all keys have expired is a safe upper bound. Look for an earlier time: the keys that expire
+	// from one table alone may be enough to bring the total below n.
 	for i := range s.expiring {
 		t := &s.expiring[i]
 		if others := count - uint64(len(t.records)); others < n {
@@ -221,7 +219,7 @@ func (s savedKeys) dropReplies() {
 	}
 }
 
-// write encodes the keys. The caller gets any error from w.Flush.
+// write encodes all idempotency keys to w. Write errors surface when the caller flushes w.
 func (s savedKeys) write(w *bufio.Writer) {
 	s.lists[0].write(w)
 	if !s.usesExpiry {

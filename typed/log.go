@@ -17,15 +17,15 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and the oldest events
-// are dropped. The zero value is an empty log.
+// Log is a list of recent events, for use as a field of the state. Commands append to it, and a [Feed] publishes its
+// events. The zero value is an empty log.
 //
-// Its limit is 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded value and 64 bytes. Once
-// the log is a quarter above its limit, the leader drops the oldest events until the rest fit. It drops no event that
-// a delivery still needs, see [FeedOf.Deliver].
+// Its size limit is 8 MiB, unless [Log.SetLimit] changes it. An event's size is that of its key and its encoded value,
+// plus 64 bytes. Once the log is 25% above its limit, the leader drops the oldest events until the rest fit. It never
+// drops an event that [FeedOf.Deliver] has yet to send.
 //
-// T may change only as the state may: a member refuses a snapshot whose events have a field that T lacks. To get rid of
-// a field, see [Log.Rewrite].
+// Changes to T must follow the same compatibility rules as changes to the state: a member rejects a snapshot whose
+// events have a field that T lacks. To remove a field, see [Log.Rewrite].
 type Log[T any] struct{ events eventLog }
 
 // Append adds an event with a copy of value. Call it from a command or an alarm, and pass the entry that is being
@@ -45,8 +45,8 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 	})
 }
 
-// End returns the cursor after the last event. If a query returns it together with a part of the
-// state, a reader that follows from there misses no change of that part.
+// End returns the cursor after the last event. Return it from a query along with the queried data. The caller can then
+// pass it to [FeedOf.Follow], and misses no event that was appended after the query.
 func (l *Log[T]) End() Cursor { return l.events.end().cursor() }
 
 // SetLimit sets how many bytes of events the log keeps; 0 selects the default. The limit is part of the state, so call
@@ -87,9 +87,9 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 	if err != nil {
 		return err
 	}
-	// Check that the stored events fit the type T. Skip this if T can't be encoded at all, because Append has then
-	// never succeeded. The check calls no method of T, so it never rejects an event that Append wrote with the same
-	// type.
+	// Check that the stored events match the structure of T. The check runs none of T's unmarshaling methods, so it
+	// always accepts events that were written with the same T. Skip it if T can't be encoded, because Append can't have
+	// stored such a T.
 	if t, unfit := eventType[T](); unfit == nil {
 		if err := events.check(t.outline, nil); err != nil {
 			return fmt.Errorf("%w; keep the earlier form of the type until Log.Rewrite has converted the events", err)
@@ -99,15 +99,16 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// valueType says how the values of events are written.
+// valueType holds the encoder and the description of T, the event type of a [Log].
 type valueType struct {
 	packed *pack.Type
-	// outline describes the event type, so that encoded events can be validated without decoding them. The type is
-	// listed under the empty name.
+	// outline describes the event type, so that encoded events can be validated without decoding them. An Outline maps
+	// names to types; this one has a single type, named "".
 	outline *pack.Outline
 }
 
-var eventTypes sync.Map // a *valueType for each reflect.Type
+// eventTypes caches the encoder of each event type. It maps a reflect.Type to a *valueType.
+var eventTypes sync.Map
 
 // eventType returns the compiled encoding of the event type T, or an error if encoding and decoding could change a T.
 func eventType[T any]() (*valueType, error) {
@@ -130,7 +131,8 @@ type Cursor string
 
 // position is a parsed [Cursor].
 type position struct {
-	count uint64 // number of events up to here
+	// count is the number of events that were appended before this position, including dropped events.
+	count uint64
 	// stamp is a hash of the time and the log index of the event just before this position. It tells apart events with
 	// the same sequence number. Numbers are reused after a backup is restored, or when a group is recreated under the
 	// same name.
@@ -149,8 +151,10 @@ func (c Cursor) position() (p position, ok bool) {
 
 const (
 	defaultLogBytes = 8 << 20
-	eventOverhead   = 64 // about the size of a storedEvent
-	// backlogFactor is the multiple of a log's limit that undelivered events may take before commands are refused.
+	// eventOverhead is roughly how many bytes of memory an event takes in addition to its key and value.
+	eventOverhead = 64
+	// backlogFactor bounds the undelivered events of a [Log]. When their size reaches backlogFactor times the Log's
+	// size limit, commands that append events are rejected.
 	backlogFactor = 8
 	// untendedFactor is a hard cap on a Log's size, as a multiple of its limit. It matters only when no leader trims
 	// the Log: in a simulation, or while the group's side effects are suspended.
@@ -160,22 +164,27 @@ const (
 // eventLog is the non-generic content of a [Log]. The elements of its slices are never modified, so a copy is a
 // snapshot.
 type eventLog struct {
-	limit        uint64 // in bytes; 0 means defaultLogBytes
+	// limit is the log's size limit in bytes. Zero selects defaultLogBytes.
+	limit        uint64
 	dropped      position
 	droppedBytes uint64
 	events       []storedEvent
-	deliveries   []progress // sorted by name
+	// deliveries records how many events were sent to each consumer. It is sorted by the consumer's name.
+	deliveries []progress
 }
 
 type storedEvent struct {
-	index      raft.Index
-	time       int64 // in Unix nanoseconds
+	index raft.Index
+	// time is the timestamp of the command that appended the event, in Unix nanoseconds.
+	time       int64
 	key, value string
-	total      uint64 // the bytes of all events up to this one
+	// total is the cumulative size in bytes of this event and all earlier events, including dropped ones.
+	total uint64
 }
 
 func (e *storedEvent) stamp() uint64 {
-	return uint64(e.time) ^ uint64(e.index)*0x9e3779b97f4a7c15 // spreads the index over all bits
+	// Hash the event's time and log index. Multiplying by a large odd constant spreads the index over all 64 bits.
+	return uint64(e.time) ^ uint64(e.index)*0x9e3779b97f4a7c15
 }
 
 // progress records how many events were sent to one consumer registered with [FeedOf.Deliver]. The log retains all
@@ -227,8 +236,8 @@ func (l *eventLog) backlogShare(p progress) float64 {
 
 // add appends an event. As a last resort it drops old events, but only if the log is far above its size limit.
 //
-// Normally the leader trims the log, by proposing a command for that purpose. All members then drop the same events,
-// even if their programs have registered different consumers.
+// Normally old events are dropped by a separate command that the leader proposes. Using a command ensures that all
+// members drop the same events, even if their binaries have registered different consumers.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
 	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
@@ -267,8 +276,8 @@ func (l *eventLog) trim(bytes uint64) {
 	}
 }
 
-// progressOf returns how many events were sent to the named consumer. For a consumer that is not recorded yet, it
-// returns the start of the retained events, and false.
+// progressOf returns how many events were sent to the named consumer, and whether the log knows that consumer. An
+// unknown consumer starts at the oldest event that the log still has.
 func (l *eventLog) progressOf(name string) (progress, bool) {
 	if i, begun := l.findDelivery(name); begun {
 		return l.deliveries[i], true
@@ -283,8 +292,8 @@ func (l *eventLog) findDelivery(name string) (int, bool) {
 }
 
 // delivered records that the named consumer has received all events up to the position upTo, and adds the consumer if
-// it is new. It ignores a position that is not in the log. That happens if a backup was restored meanwhile, whose
-// events may not have been sent.
+// it is new. A position that is not in the log is ignored. In that case a restored backup has replaced the events, and
+// the consumer may not have received the restored ones.
 func (l *eventLog) delivered(name string, upTo position) {
 	p, _ := l.progressOf(name)
 	if l.has(upTo) {
@@ -314,7 +323,7 @@ func (l *eventLog) Pin() (least uint64, encode func() []byte) {
 		pinned.encode
 }
 
-// logVersion begins the encoding of a log, which is in docs/internals/FORMAT.md.
+// logVersion is the format version at the start of an encoded [Log]; see docs/internals/FORMAT.md.
 const logVersion = 1
 
 func (l *eventLog) encode() []byte {

@@ -52,8 +52,8 @@ func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
 	return all
 }
 
-// addUnfedLogs makes the leader drop old events from each [Log] that has no [Feed]. It is called once, when the
-// application's first state machine is created.
+// addUnfedLogs registers a leader task that drops old events for each [Log] without a [Feed]. A Feed brings its own
+// such task. addUnfedLogs is called once, when the application's first state machine is created.
 func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})

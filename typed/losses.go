@@ -14,8 +14,8 @@ import (
 // inspections tracks the checks of the state for data that a snapshot would lose: when the next check is due, and what
 // the last check has found.
 type inspections struct {
-	// commands counts the applied commands. When it reaches the value of the field due, inspectEarly checks the state
-	// again.
+	// i.commands counts the applied commands. i.due is the count at which the state is next checked for data that a
+	// snapshot would lose.
 	commands, due uint64
 	losses        atomic.Pointer[[]string]
 }

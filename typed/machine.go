@@ -26,18 +26,22 @@ type machine struct {
 	// others lists the members that run a version of the application with a different schema.
 	others otherPrograms
 
-	// zeros selects which zero-valued fields are left out when the state is hashed; see digestZeros.
+	// zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
+	// compute the same hash; see digestZeros.
 	zeros pack.Zeros
-	// localTimes is true while wrappers of time.Time are decoded in the local zone, for compatibility with old members;
-	// see followZones.
+	// localTimes is true while a voter may run release 6 of this library. That release decodes types that wrap a
+	// time.Time in the local time zone, so this member must do the same; see followZones.
 	localTimes bool
 
-	mu          sync.RWMutex
-	state       any // points to a value of app.state.goType
-	keys        keyStore
-	latest      time.Time  // time of the last command
-	latestIndex raft.Index // index of the last command
-	torn        bool       // a command has panicked, and may have changed a part of the state
+	mu    sync.RWMutex
+	state any // points to a value of app.state.goType
+	keys  keyStore
+	// latest is the timestamp of the last applied command.
+	latest time.Time
+	// latestIndex is the log index of the last applied command.
+	latestIndex raft.Index
+	// torn is true if a command has panicked, and may have left the state half updated.
+	torn bool
 
 	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
 	running raft.Entry
@@ -46,7 +50,7 @@ type machine struct {
 	// savepoint saves the state before each [Atomic] command, so that the command can be rolled back.
 	savepoint savepoint
 	trialLock trialLock
-	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
+	// notAtomic lists the members that run the application without the option [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
 	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It duplicates keys.usesExpiry, because
@@ -57,7 +61,8 @@ type machine struct {
 	comparer comparer
 	meter    callMeter
 	inspections
-	onQuery func(name string, arg []byte) // set by TypedOnQuery, or nil
+	// onQuery, if not nil, is called for each query. Package rafttest sets it through TypedOnQuery.
+	onQuery func(name string, arg []byte)
 
 	// ended is true once the command that deletes the group has been applied. All calls then fail with errEnded.
 	ended atomic.Bool
@@ -67,11 +72,13 @@ type machine struct {
 	actor
 
 	watchers sync.Mutex
-	changed  chan struct{} // closed at the next change; nil while nobody waits
+	// changed is closed at the next state change, to wake the goroutines that watch the state. It is nil while none is
+	// waiting.
+	changed chan struct{}
 }
 
-// unknownVersion is the group version that a machine assumes until it gets a configuration. It satisfies every [Since],
-// so that a test can call Apply without a member.
+// unknownVersion stands in for the group's application version until the state machine gets its first configuration. It
+// is high enough for every command (see [Since]), so that a test can call Apply without a Raft member.
 const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
@@ -214,7 +221,7 @@ func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 	return reply, nil
 }
 
-// local is the part of a [machine] that commands and queries use when their target is a member in this process.
+// local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.
 type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)
@@ -224,7 +231,7 @@ type local interface {
 	bridge.Machine
 }
 
-// localOf returns the typed machine in sm, or nil.
+// localOf unwraps sm until it finds a state machine of this package. It returns nil if there is none.
 func localOf(sm fsm.StateMachine) local { return bridge.Find[local](sm) }
 
 func (m *machine) registry() *registry { return m.app }

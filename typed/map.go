@@ -8,19 +8,18 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// Map is an ordered map for a large part of a state. Its snapshots and digests block commands for a time that does not
-// depend on its size. The zero value is empty and ready to use.
+// Map is an ordered map for large collections in the state. The time for which a snapshot or a digest blocks commands
+// does not grow with the size of a Map. The zero value is empty and ready to use.
 //
-// The keys are strings or integers, and the values anything that can be stored. A Map keeps them
-// encoded, so Set stores a copy and each read returns a new one, even if V is a pointer. Use
-// [Map.Update] to change a value.
+// Keys are strings or integers. Values may have any type that this package can store. A Map keeps its values encoded,
+// so Set stores a copy and each read returns a new copy, even if V is a pointer. Use [Map.Update] to change a value.
 //
-// A Map must be a field of the state, or of a struct that is one. [New] and [Command] panic for a
-// Map anywhere else, and for one in a state that has a [Codec] or saves itself. Like a Go map, a
-// copy of such a field refers to the same entries, and must not be used once its command or query
-// has returned. To clear a Map, assign the zero value. In a query, Set and Delete panic.
+// A Map must be a field of the state, directly or in a nested struct. [New] and [Command] panic for a Map anywhere
+// else, or in a state with a [Codec] or its own Snapshot method. As with a Go map, a copy of the field refers to the
+// same entries. Don't use such a copy after the command or query has returned. To clear a Map, assign the zero value.
+// In a query, Set and Delete panic.
 //
-// It is stored exactly like a map[K]V, so a release may replace either by the other.
+// A Map is encoded exactly like a map[K]V, so a new release may change a field from one type to the other.
 type Map[K mapKey, V any] struct {
 	// This zero-size field lets package pack find the types K and V by reflection; see pack.Table.
 	_     [0]func(K) V
@@ -62,8 +61,8 @@ func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
 func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
 	var value V
 	before := m.table.Stored(&key)
-	// Use Peek instead of Get. Package rafttest reports values from Get that are modified but never stored, and Update
-	// does just that, on purpose, if the callback fails.
+	// Read with Peek, which package rafttest does not track. If the callback fails, its changes are discarded on
+	// purpose. With Get, rafttest would report them as a forgotten Set.
 	m.table.Peek(&key, &value)
 	if err := change(&value); err != nil {
 		return err

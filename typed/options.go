@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// Option is an option of [New], [Command] or [Query]. Each says where it may be used.
+// Option configures [New], [Command] or [Query]. The documentation of each option says which of these functions accept
+// it.
 type Option struct {
 	name  string
 	usage []usage
 	set   func(*options) error
 }
 
-// usage names a function that takes options.
+// usage is the name of a function to which an [Option] can be passed: New, Command or Query.
 type usage string
 
 const forNew, forCommand, forQuery usage = "New", "Command", "Query"
@@ -23,12 +24,14 @@ type options struct {
 	errors []error
 	since  uint32
 	limits limits
-	codec  *ownCodec // nil for the default codec
+	// codec holds the functions that were passed to [Codec]. It is nil if the application uses the default encoding.
+	codec  *ownCodec
 	atomic bool
 
 	replaces []predecessor
 	fallback *fallback
-	rebuild  any // a func(*S), or nil
+	// rebuild is the function that was passed to [Rebuild], or nil. Its type is func(*S), where S is the state's type.
+	rebuild any
 }
 
 func (o *options) set(u usage, opts []Option) error {
@@ -46,12 +49,12 @@ func (o *options) set(u usage, opts []Option) error {
 	return nil
 }
 
-// Errors declares sentinel errors of a [Command] or [Query], or with [New] those of all. If the
-// method returns one of them, or wraps it, [errors.Is] finds it in the caller's error: on any
-// member, and in a retry after a restart. Of any other error only the text reaches the caller.
+// Errors declares the sentinel errors of a [Command] or [Query]. As an option of [New], it declares them for all
+// commands and queries. If the method returns or wraps a declared sentinel, [errors.Is] finds it in the caller's error.
+// That works on any member, and in a retry after a restart. Undeclared errors reach the caller only as text.
 //
-// A sentinel is identified by its text. If a release changes that text, errors.Is fails for the results that were
-// stored with a [Key] before.
+// A sentinel is identified by its text. If a release changes that text, errors.Is no longer matches the errors that
+// were stored earlier for retries with a [Key].
 func Errors(sentinels ...error) Option {
 	return Option{"Errors", []usage{forNew, forCommand, forQuery}, func(o *options) error {
 		for _, err := range sentinels {
@@ -73,8 +76,8 @@ func Errors(sentinels ...error) Option {
 // effect, until node.Options.Version is at least that high on all members. So during a rolling upgrade, the command
 // never reaches a member that does not know it.
 //
-// As an option of [New], Since only raises [App.Version]. Use that for a release that changes the digest of the state,
-// but adds no command.
+// As an option of [New], Since only raises [App.Version]. Use that for a release that adds no command, but changes the
+// state's digest, the hash with which members compare their states.
 func Since(version uint32) Option {
 	return Option{"Since", []usage{forCommand, forNew}, func(o *options) error {
 		o.since = version

@@ -19,13 +19,13 @@ type QueryOf[A, R any] struct {
 	method *method
 }
 
-// Query registers a method that reads the state. Use struct{} for an argument that it does not
-// need.
+// Query registers a method that reads the state. If the method needs no argument, use struct{} for A.
 //
-// Only the member that is asked calls f, so f may use the clock. Queries run at the same time as
-// each other, so f must change nothing, and commands wait while it runs. The result may be a part
-// of the state: the caller gets a copy. The member survives a panic of f. The panic reaches a caller
-// whose target is a [*node.Node], and is an error for one whose target is a group of package cluster.
+// f runs only on the member that answers the query, so it may use the clock. Queries run concurrently, so f must change
+// nothing. Commands are blocked while f runs. The result may be a part of the state, because the caller gets a copy.
+//
+// The member survives a panic in f. If the query was called on a [*node.Node], the panic propagates to the caller. If
+// it was called on a group of package cluster, the caller gets an error.
 //
 // Query panics if A or R would not survive encoding, or if the name is taken.
 func Query[S, A, R any](
@@ -48,9 +48,10 @@ func TimedQuery[S, A, R any](
 	return &QueryOf[A, R]{method: m}
 }
 
-// Do returns the result of the query. It may be called on any member. By default it is
-// linearizable: it sees every command that has completed before. Options such as [node.MaxStale]
-// make it cheaper. An error of the method is [ErrRefused]; the others are those of
+// Do runs the query, and returns its result. It may be called on any member. By default the read is linearizable: it
+// sees every command that completed before the call. Options such as [node.MaxStale] make it cheaper.
+//
+// An error that the query's own function returns matches [ErrRefused]. Otherwise Do fails in the same ways as
 // [node.Node.Read].
 func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
@@ -59,7 +60,7 @@ func (q *QueryOf[A, R]) Do(
 	return q.decode(reply, err)
 }
 
-// decode returns the result in a reply, unless err says that there is no reply.
+// decode converts an encoded reply into the query's result or error. If err is not nil, decode just returns it.
 func (q *QueryOf[A, R]) decode(reply []byte, err error) (R, error) {
 	var result R
 	if err == nil {
@@ -71,16 +72,16 @@ func (q *QueryOf[A, R]) decode(reply []byte, err error) (R, error) {
 	return result, nil
 }
 
-// Watch yields what Do returns, and then each result that differs from the one before:
+// Watch yields the query's current result, and then a new result whenever it changes:
 //
 //	for jobs, err := range list.Watch(ctx, n, Filter{}) { ... }
 //
-// The options are for the first result. Later ones follow this member's state, so they may skip
-// states. In a group of package cluster they move to another replica when that is needed. Each
-// watch runs its query again after every batch of commands: for many readers, use a [Feed].
+// The read options apply only to the first result. Later results come from this member's latest state, so intermediate
+// states may be skipped. In a group of package cluster, the watch moves to another replica when necessary. Each watch
+// reruns its query after every batch of commands, so use a [Feed] if there are many readers.
 //
-// The loop continues after [ErrRefused]. Any other error is the last element, such as that ctx has
-// ended, or that the member has stopped, or has been cut off for about ten election timeouts.
+// The loop continues after [ErrRefused], and ends after yielding any other error. For example, it ends when ctx is
+// done, when the member stops, or when the member has been cut off for about ten election timeouts.
 func (q *QueryOf[A, R]) Watch(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) iter.Seq2[R, error] {
@@ -92,7 +93,8 @@ func (q *QueryOf[A, R]) Watch(
 	}
 }
 
-// doQuery returns the reply for [QueryOf.Do]. Arg points to the argument.
+// doQuery is the non-generic implementation of [QueryOf.Do]. It takes a pointer to the query's argument, and returns
+// the encoded reply.
 func (m *method) doQuery(ctx context.Context, to Target, arg any, opts []node.ReadOption) ([]byte, error) {
 	if routed := routerOf(to); routed != nil {
 		call, err := m.routed(routed, arg, opts)
@@ -108,7 +110,8 @@ func (m *method) doQuery(ctx context.Context, to Target, arg any, opts []node.Re
 	return r.read(ctx, opts)
 }
 
-// watch yields the replies for [QueryOf.Watch], until yield returns false or has been given an error.
+// watch is the non-generic implementation of [QueryOf.Watch]. It passes each new encoded reply to yield, until yield
+// returns false. If a read fails, watch yields the error and stops.
 func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.ReadOption, yield func([]byte, error) bool) {
 	if routed := routerOf(to); routed != nil {
 		m.watchRouted(ctx, routed, arg, opts, yield)

@@ -55,10 +55,12 @@ func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([
 // predecessor holds the arguments of [Replaces] or [Fallback] in non-generic form.
 type predecessor struct {
 	*method
-	from    reflect.Type // the argument type of the new command
+	// from is the type that the user's conversion function accepts. It must be the argument type of the command that
+	// has the [Replaces] or [Fallback] option.
+	from    reflect.Type
 	convert func(arg []byte) ([]byte, bool)
-	// convertResult converts the old command's encoded result into the new command's result type. Only [Fallback] sets
-	// it.
+	// convertResult converts an encoded result of the replaced command into the result type of the command that
+	// replaces it. It is set by [Fallback], but not by [Replaces].
 	convertResult func(result []byte) ([]byte, bool)
 }
 
@@ -76,9 +78,10 @@ func (m *method) inherit(list []predecessor) error {
 	return nil
 }
 
-// inheritedReply handles a retry whose first attempt was applied as an older command that m replaces; see [Replaces].
-// It returns that attempt's reply, or nil if the idempotency key belongs to a different request. It does not change the
-// state, so members on different releases may safely return different replies.
+// inheritedReply returns the stored reply for a request that was applied as an old command, and is now retried as its
+// replacement m; see [Replaces]. It returns nil if the idempotency key belongs to a different request.
+//
+// Members on different releases may get different answers here. That is safe, because the state is not changed.
 func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
@@ -116,9 +119,9 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	return nil
 }
 
-// withZeros re-encodes arg as release 6 of this library would, which omits fewer zero fields; see [pack.KeepZero].
-// Retries are recognized by a hash of the encoded argument, so the old encoding is needed to match a request that was
-// applied before the upgrade.
+// withZeros re-encodes arg in the format of release 6 of this library, which writes some zero fields that are now
+// omitted; see [pack.KeepZero]. A retry is matched with its first attempt by a hash of the encoded argument, and that
+// attempt may have used the old format.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false

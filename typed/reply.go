@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	// ErrRefused matches every error that a command or query has returned itself, and no failure of the group. Such an
-	// error has the text that the method gave it, and wraps the sentinels declared with [Errors]. The command has run,
-	// so raft.OutcomeOf says raft.Committed.
+	// ErrRefused matches every error that the application's own command or query function has returned, as opposed to a
+	// failure of Raft. Such an error keeps its text, and wraps the sentinels declared with [Errors]. A refused command
+	// has run, so raft.OutcomeOf returns raft.Committed.
 	ErrRefused = errors.New("refused by the application")
 	// ErrKeyReused means that the [Key] was already used for a different command or argument. This call has applied
 	// nothing. Still, don't repeat it with a new key: an earlier release of the application may have applied the same
@@ -23,21 +23,25 @@ var (
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
-// A reply is the encoded outcome of a command or a query. It is a byte string, so that the first call and a retry get
-// equal results, which share no memory with the state. Its first byte is one of these kinds, and the comment on each
-// kind says what follows that byte. The numbers are part of the format of snapshots.
+// These constants are the values of the first byte of a reply, the encoded outcome of a command or a query. They are
+// stored in snapshots, and must not change.
+//
+// Replies are kept as bytes for two reasons: a retry gets exactly the same result as the first call, and no result
+// shares memory with the state.
 const (
 	// replyResult means that the method has succeeded. The encoded result follows.
 	replyResult = 0
 	// replyRefusal means that the method has returned an error. The error's text follows, and then the texts of the
 	// sentinel errors that it wraps, each with a length prefix.
 	replyRefusal = 1
-	// replyLost means that the method has run, but its result is unavailable. The reason follows as text.
+	// replyLost means that the command or query has run, but its result is unavailable, for example because it can't be
+	// encoded. The rest of the reply is the reason, as text.
 	replyLost   = 2
 	replyReused = 3
 	// replyFull means that there is no room for another idempotency key. The details follow as text.
 	replyFull = 4
-	// replyEarly means that the command needs a higher version than the group has. The details follow as text.
+	// replyEarly means that the group has not yet been upgraded to the application version that the command needs; see
+	// [Since]. The rest of the reply is a message.
 	replyEarly = 5
 	// replyPanicked means that the command panicked in the dry run before its proposal. The panic's value follows as
 	// text.
@@ -48,8 +52,9 @@ const (
 	replyNeedsExpiry = 9
 )
 
-// beforeWait precedes the retry delay at the end of the reply that says that the table of idempotency keys is full. The
-// delay is sent as readable text, because earlier releases show the whole reply to the user.
+// beforeWait is the separator before the retry delay in the error message for a full table of idempotency keys. The
+// caller parses the delay out of that message. A binary field would not work, because earlier releases show the whole
+// reply to the user.
 const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {
@@ -77,7 +82,9 @@ func (m *method) refusalReply(err error) []byte {
 // operation holds the parts of a [raft.Error] that differ between commands and queries.
 type operation struct {
 	name string
-	done raft.Outcome // the outcome to report if the method has run
+	// done is the outcome to report if the user's function has run: Committed for a command, and NotAppended for a
+	// query.
+	done raft.Outcome
 }
 
 var applying, querying = operation{"apply", raft.Committed}, operation{"query", raft.NotAppended}
@@ -86,7 +93,8 @@ func (op operation) fail(m *method, o raft.Outcome, format string, args ...any) 
 	return &raft.Error{Op: op.name, Outcome: o, Err: finalError{m.name, fmt.Errorf(format, args...)}}
 }
 
-// finalError is an error that this package has detected itself, so a retry would fail in the same way.
+// finalError is a failure that comes from this package and not from Raft, such as an argument that can't be encoded.
+// It ends the retry loop in [method.doOnce].
 type finalError struct {
 	method string
 	cause  error
@@ -95,18 +103,19 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
-// Is makes the error match [bridge.ErrFinal], which tells callers not to retry. It does not match if the cause is
-// specific to the member, such as overload, because a retry elsewhere or later may then succeed.
+// Is makes errors.Is(e, [bridge.ErrFinal]) true, which tells callers not to retry. The exception is a cause that
+// affects only one member, such as overload, because a retry elsewhere or later may then succeed.
 func (e finalError) Is(target error) bool {
 	return target == bridge.ErrFinal &&
 		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
 }
 
-// memberConditions are the errors that depend on the member that was asked. They mean that it is a witness, has no
-// capacity, is not upgraded yet, or no longer runs.
+// memberConditions lists the errors that are specific to one member, so that a retry elsewhere may succeed. The member
+// is a witness, is overloaded, is not upgraded yet, or has stopped.
 var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion, raft.ErrStopped, raft.ErrFailed}
 
-// decodeReply stores the result of a reply in the value that result points to, or returns the error that the reply means.
+// decodeReply decodes the reply to a command or a query. If the call has succeeded, it stores the returned value in
+// *result. Otherwise it returns the call's error.
 func decodeReply(op operation, m *method, results coder, reply []byte, result any) error {
 	if len(reply) == 0 {
 		return op.fail(m, raft.Unknown, "the state machine is not one of package typed")
@@ -170,7 +179,8 @@ func (r *refusal) Error() string        { return r.text }
 func (r *refusal) Unwrap() []error      { return r.sentinels }
 func (r *refusal) Is(target error) bool { return target == ErrRefused }
 
-// As provides a [raft.Error] to [raft.OutcomeOf], which would otherwise report an unknown outcome.
+// As lets errors.As convert the application's error into a [raft.Error]. Without it, [raft.OutcomeOf] would report an
+// unknown outcome, although the command is known to have run.
 func (r *refusal) As(target any) bool {
 	e, ok := target.(**raft.Error)
 	if ok {

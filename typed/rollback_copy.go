@@ -105,11 +105,13 @@ type copying struct {
 	bytes uintptr
 }
 
-// maxCopyDepth ends the copy of a value that contains itself. A snapshot has the same limit.
+// maxCopyDepth limits the recursion of a deep copy, so that a cyclic value can't overflow the stack. The encoding of
+// snapshots has the same limit.
 const maxCopyDepth = 10_000
 
-// detach replaces all the memory that v refers to by copies. V is addressable, and the original memory is not changed.
-// It panics for a value that a snapshot could not store either.
+// detach turns v into a deep copy of itself, by replacing its pointers, slices and maps with copies. The memory that
+// they referred to is not changed. v must be addressable. detach panics only for values that also can't be saved in a
+// snapshot, such as cyclic ones.
 func (c *copier) detach(at *copying, v reflect.Value) {
 	if c == nil || v.IsZero() {
 		return

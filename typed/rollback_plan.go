@@ -19,20 +19,24 @@ type rollbackPlan struct {
 
 	// impossible is non-nil if the state has a field that can't be rolled back. The error names the field.
 	impossible error
-	// costly is non-nil if a field must be copied before each command, but the user has not allowed that with the tag
-	// `codec:",small"`. [New] reports this error only with [Atomic]. Rollback still works, so a program without that
-	// option can replay atomic commands from its log.
+	// costly is an error about a state field that has to be copied before each command, but lacks the tag
+	// `codec:",small"` with which the user accepts that cost. It is nil if there is no such field.
+	//
+	// [New] reports the error only with [Atomic]. The field can still be rolled back, so an application that has
+	// dropped that option can replay its old atomic commands.
 	costly error
 }
 
-// smallField is a field that is copied before each command.
+// smallField is a field of the state that is deep-copied before each command, so that the command can be rolled back.
+// Users mark such fields with the tag `codec:",small"`.
 type smallField struct {
 	path   string
 	at     fieldPath
 	copier *copier
 }
 
-// fieldPath leads from a state to a part of it. Each number is that of a struct's field, or of an array's element.
+// fieldPath locates a nested field of the state. It is like the argument of [reflect.Value.FieldByIndex], but may also
+// contain array indexes.
 type fieldPath []int
 
 func (p fieldPath) in(v reflect.Value) reflect.Value {
@@ -63,7 +67,8 @@ func newRollbackPlan(state reflect.Type, rebuilds bool) rollbackPlan {
 type planned struct {
 	path string
 	at   fieldPath
-	// small is set if the field, or a struct that contains it, has the tag `codec:",small"`.
+	// small is true if the field, or a struct that contains it, has the tag `codec:",small"`. That tag allows copying
+	// the field before each command.
 	small bool
 	// stored is false if the field, or a struct that contains it, is unexported or is tagged `codec:"-"`.
 	stored bool

@@ -61,8 +61,9 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		if reply, err = r.Query(ctx, call); err != nil {
 			break
 		}
-		// Make the next query wait for a reply whose hash differs from this reply's. Also drop the caller's read
-		// options, so that later reads are linearizable, and a lagging replica can't return an older result.
+		// Set call.Unless to the hash of this reply, which makes the next query block until its result changes. Also
+		// clear the read options, so that later queries are linearizable. Otherwise a lagging replica could return an
+		// older result.
 		sum := sha256.Sum256(reply)
 		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return
@@ -94,8 +95,8 @@ func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 	return pack.NewOutline([]pack.Named{{Type: result, GoType: goType}}).Append(nil)
 }
 
-// CheckQuery implements bridge.Machine. It rejects a caller whose result type has a field that this program lacks,
-// because that field would come back as a plausible zero.
+// CheckQuery implements bridge.Machine. It fails if the caller's result type has a field that this replica's type
+// lacks. The caller would otherwise get a zero in that field, and mistake it for real data.
 func (m *machine) CheckQuery(name string, shape []byte) error {
 	q := m.app.queries[name]
 	if q == nil {

@@ -71,8 +71,8 @@ func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 
 func (encodedState) Release() {}
 
-// pin calls the Snapshot or Digest method of a state that saves itself. It takes the write lock, because cloning a
-// copy-on-write tree modifies it.
+// pin calls f, which runs the Snapshot or Digest method of the user's state type. It takes the write lock, because
+// those methods may write to the state, for example when they clone a copy-on-write tree.
 func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,7 +109,8 @@ type saver struct {
 	// events holds the events of all feeds. Save checks that members with older programs could decode them.
 	events []feedEvents
 	digest bool
-	// found is an unfinished search for data that the snapshot would lose, or nil. Save finishes the search.
+	// found holds the partial results of checking the state for data that would not survive this snapshot. Save
+	// completes the check, and records the warnings. found may be nil.
 	found *pack.Inspection
 	*inspections
 }
@@ -121,7 +122,8 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 		return cmp.Or(ctx.Err(), err)
 	}
 	head := bufio.NewWriter(w)
-	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush returns any error
+	// Ignore the error here, because head.Flush returns it below.
+	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags))
 	s.keys.write(head)
 	if err := head.Flush(); err != nil {
 		return err
@@ -131,7 +133,8 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 
 func (s *saver) Release() { s.state.Release() }
 
-// digester is a machine whose state has a digest.
+// digester wraps a [machine] to add the method of [fsm.Digester]. It is used only if the application's state can be
+// hashed.
 type digester struct{ *machine }
 
 // Digest implements [fsm.Digester]. It leaves out the replies that are cached for idempotency keys, because their error
@@ -187,7 +190,8 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	return nil
 }
 
-// CheckBackup implements [fsm.BackupChecker]. It restores the backup into a state of its own.
+// CheckBackup implements [fsm.BackupChecker]. It restores the backup into a temporary state, and leaves the live state
+// unchanged.
 func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 	_, _, flags, err := m.read(r, true)
 	if err == nil && flags&flagStaged != 0 {
@@ -253,8 +257,8 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
 		var events []feedEvents
-		// Collect the backup's events, to check that the other members can decode them. That is impossible if the
-		// user's state type has a CheckBackup method: it was called instead of Restore, so the state was not loaded.
+		// Collect the backup's events, to check that the other members can decode them. Skip this if the user's state
+		// type has a CheckBackup method. That method was called instead of Restore, so no events were loaded.
 		if _, checksItself := state.(fsm.BackupChecker); !checksItself {
 			events = m.app.eventsOf(state)
 		}

@@ -15,10 +15,11 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// stateType describes the Go type S of a state. Its methods take a *S.
+// stateType describes S, the Go type of the application's state. Its methods take the state as a *S in an interface
+// value.
 //
-// Neither it nor [machine] is generic, so that they are compiled once, and not for each type in
-// each package that has an application.
+// stateType and [machine] avoid generics to save compile time. Generic code would be compiled again for every
+// application.
 type stateType struct {
 	goType reflect.Type
 	own    *ownCodec // nil for the default codec
@@ -30,9 +31,12 @@ type stateType struct {
 	unfit error
 	// maps holds the reflect index path of each map field of the state. An empty path means that the state itself is a
 	// map. makeMaps keeps these maps allocated.
-	maps        [][]int
-	inspected   *pack.Type // used to find data that snapshots would lose
-	rebuild     func(any)  // set by Rebuild, or nil
+	maps [][]int
+	// inspected describes the state's type for the check that finds data that a snapshot would lose. It equals
+	// t.packed, unless the state has its own Snapshot method.
+	inspected *pack.Type
+	// rebuild is the user's [Rebuild] function, which computes the state's fields that are not stored. It may be nil.
+	rebuild     func(any)
 	savesItself bool
 	digests     bool
 
@@ -73,7 +77,8 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	return t, cmp.Or(t.rollback.impossible, t.rollback.costly)
 }
 
-// compile finds out how states are saved, or why they can't be.
+// compile analyzes the state's Go type, and sets up its encoding for snapshots. It returns an error if the type can't
+// be used as a state.
 func (t *stateType) compile() (err error) {
 	state := t.zero()
 	_, saves := state.(snapshotter)
@@ -174,7 +179,7 @@ func (t *stateType) makeMaps(s any) {
 	}
 }
 
-// setReadOnly locks or unlocks the Maps of a state, so that only commands can change them.
+// setReadOnly makes every [Map] in the state s read-only, or writable again. That keeps queries from modifying them.
 func (t *stateType) setReadOnly(s any, readOnly bool) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
@@ -222,14 +227,14 @@ func (t *stateType) decode(r io.Reader, s any) error {
 	return t.own.unmarshal(b, s)
 }
 
-// digestZeros decides whether the hash of the state covers zero-valued fields that have a MarshalBinary method, such as
-// decimals.
+// digestZeros decides whether the state's hash includes zero-valued fields whose type has a MarshalBinary method, such
+// as decimals.
 //
-// Normally it does. But while members run different releases of the application, such fields are left out. Otherwise a
-// release that adds one would seem to have diverged.
+// They are included except during a rolling upgrade of the application. If the new release adds such a field, hashing
+// it would make old and new members seem to have diverged.
 //
-// Release 6 of this library always hashes these fields. So they stay included if any member has published no schema,
-// because that member may run release 6.
+// Even during an upgrade they are included if some member may run release 6 of this library, which always hashes them.
+// Such a member is recognized by its missing entry in c.Schemas.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

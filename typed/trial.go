@@ -18,9 +18,9 @@ import (
 // This file implements trials. A trial is a dry run of a command of an [Atomic] application: before proposing the
 // command, the member runs it on its own state, and rolls it back.
 //
-// Trials find panics before they reach the log. A committed command that panics must stop the member. If the member
-// returned an error instead, a release that fixes the bug would apply the entry during a replay, and reach a different
-// state.
+// Trials keep commands that panic out of the log. Once such a command is committed, the member has to stop, and can't
+// just skip it. A later release that fixes the bug would apply the skipped command when it replays the log, and so
+// reach a different state.
 
 // NeedsTrial implements bridge.Trier.
 func (m *machine) NeedsTrial(cmd []byte) bool {
@@ -31,12 +31,12 @@ func (m *machine) NeedsTrial(cmd []byte) bool {
 // proposed, its entry normally carries the error. A larger error is left out, and each member runs the command itself.
 const maxRefusalBytes = 4 << 10
 
-// Try implements bridge.Trier. It test-runs cmd, rolls it back, and returns the command to propose. That command is
-// marked as atomic if all members support rollback.
+// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose. That command is marked as
+// atomic if all members support rollback.
 //
-// If the test run returns an error, the proposed entry includes the error. Members then use it as the result, also for
-// retries, and don't run the command. This matters while rolling out a fix that turns a panic into an error: members
-// without the fix would still panic if they ran the command.
+// If the dry run returns an error, Try embeds the error in the proposed command. Members then return that error, also
+// to retries, without running the command. This protects members on an older release, where the same command may panic
+// instead of returning an error.
 func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
@@ -50,8 +50,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		return nil, err
 	}
 	refusal, p := result.refusal, result.panic
-	// If the dry run has failed and the group's version is too low for the command, report the version error. The
-	// command may rely on state that exists only in the later version, and the error lets the caller use a [Fallback].
+	// The dry run may have failed only because the group has not yet reached the application version that the command
+	// needs. In that case return ErrVersion instead of the failure, so that the caller can use its [Fallback] command.
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
@@ -66,9 +66,9 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	if atomic {
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
-	// The command has panicked when it was test-run. If its idempotency key was used before, the command is a retry,
-	// and may have panicked only because it ran a second time. Propose it anyway: applying it returns the first
-	// attempt's stored result, provided that the key has not expired by then.
+	// The command has panicked in its dry run. Propose it anyway if its idempotency key was used before, because the
+	// panic may come only from running the request a second time. While members still know the key, they return the
+	// first attempt's result without running the command.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {
@@ -111,14 +111,14 @@ func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	return err
 }
 
-// alarmLead is how far ahead an alarm is tested for panics. Before its command is proposed, it is test-run twice: at
-// the current time, and alarmLead later. The real entry gets a slightly later timestamp, so it may handle more work
-// than the first run did.
+// alarmLead is the time offset for the second dry run of an alarm's command. The first dry run uses the current time.
+// But the real log entry gets a slightly later timestamp, at which more work may be due, and that work must be tested
+// for panics too.
 const alarmLead = 50 * time.Millisecond
 
 // trialResult is the outcome of a command's dry run.
 type trialResult struct {
-	// refusal is the reply if the method has returned an error, and otherwise nil.
+	// refusal is the encoded error that the command has returned in its dry run, or nil.
 	refusal []byte
 	panic   *trialPanic
 	// keyKnown is true if a command with the same idempotency key may have been applied already.
@@ -182,8 +182,8 @@ func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p
 	return nil, nil
 }
 
-// panicLogInterval is the minimum time between logged stack traces of one command in a process, because clients control
-// how often a command panics.
+// panicLogInterval is the minimum time between two logged stack traces of the same command. Without it, a client could
+// flood the process's log output by repeating a command that panics.
 const panicLogInterval = 10 * time.Second
 
 // panicLog limits the rate at which the panics of one command are logged.
@@ -243,7 +243,7 @@ func (m *method) argumentText(arg []byte) (text string) {
 	return strconv.Quote(shorten(fmt.Sprintf("%+v", value)))
 }
 
-// maxShownRunes bounds an argument or the value of a panic in a message.
+// maxShownRunes is the length to which command arguments and panic values are truncated in logs and errors.
 const maxShownRunes = 500
 
 func shorten(text string) string {

@@ -9,8 +9,9 @@ import (
 // ends. A slow query or command may hold the lock, and sync.RWMutex.Lock can't be canceled.
 type trialLock struct {
 	once sync.Once
-	// turn is a semaphore that lets only one caller at a time hold or wait for the state machine's lock. A canceled
-	// wait leaves a goroutine blocked on that lock, so this limits a hung state machine to one leaked goroutine.
+	// turn is a semaphore that lets only one dry run at a time hold or wait for the state machine's lock. A dry run
+	// that is canceled while waiting leaves a goroutine blocked on that lock. Without the semaphore, such goroutines
+	// would pile up while the state machine hangs.
 	turn chan struct{}
 }
 
