@@ -22,7 +22,7 @@ type content struct {
 	files  map[string][]byte
 }
 
-// save takes a snapshot and writes it at once.
+// save takes a snapshot of m, and immediately writes it to memory.
 func save(m fsm.StateMachine) (*content, error) {
 	s, err := pin(m)
 	if err != nil {

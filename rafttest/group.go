@@ -22,7 +22,8 @@ import (
 // waitLimit is the timeout, in virtual time, for anything that the test waits for.
 const waitLimit = time.Minute
 
-// Group is a group of members in virtual time.
+// Group is a Raft group for tests. Its members run in one process, with simulated disks, a simulated network, and the
+// fake clock of [testing/synctest].
 type Group struct {
 	t testing.TB
 	settings
@@ -50,9 +51,10 @@ type Group struct {
 
 // settings are the state machine factory and the Options of a test.
 type settings struct {
-	machine  func() fsm.StateMachine
-	options  func(*node.Options)                // set by WithOptions, or nil
-	command  func(*rand.Rand) []byte            // set by WithCommands, or nil
+	machine func() fsm.StateMachine
+	options func(*node.Options) // set by WithOptions, or nil
+	// command generates random commands. It is nil unless the test uses WithCommands.
+	command  func(*rand.Rand) []byte
 	state    func(machine fsm.StateMachine) any // set by WithState, or nil
 	model    func() Model                       // set by WithModel, or nil
 	sessions bool                               // set by WithSessions
@@ -62,9 +64,9 @@ type settings struct {
 // Option changes how a group is tested.
 type Option func(*settings)
 
-// WithOptions lets f change the options of each member before it starts, for instance to set a
-// Logger or shorter intervals between snapshots. By default a snapshot is taken after 50 commands,
-// so that restarts and members that lag behind use them.
+// WithOptions lets f change the options of each member before it starts, for instance to set a Logger or the interval
+// between snapshots. The default interval is only 50 commands, so that even short tests make restarted and lagging
+// members restore snapshots.
 func WithOptions(f func(o *node.Options)) Option { return func(s *settings) { s.options = f } }
 
 // WithCommands sets the function that generates the commands for [Group.Chaos] and [Simulate]. The commands must
@@ -140,8 +142,9 @@ func inBubble(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // synctest.Wait panics outside a bubble
 	synctest.Wait()
 	yes = true
-	// Check that t was created by synctest.Test. The cleanup of an outer t would stop the members too late, after the
-	// bubble has ended. For the inner t, Deadline panics; the panic is recovered above, and the function returns true.
+	// Check that t is the one that synctest.Test passes to its callback. With any other t, Cleanup would stop the
+	// members too late, after the bubble has ended. The right t is recognized by a panic in Deadline. That panic is
+	// recovered above, so the function returns true.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		_, outside := t.Deadline()
 		yes = !outside
@@ -173,7 +176,8 @@ func (g *Group) Leader() raft.PeerID {
 			if m.node.Status().Role != node.Leader {
 				continue
 			}
-			// A partitioned leader may still believe that it leads, but it can't complete a linearizable read.
+			// Confirm the leadership with a linearizable read. A partitioned member may still believe that it is the
+			// leader, but it can't complete such a read.
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			_, err := m.node.Read(ctx)
 			cancel()

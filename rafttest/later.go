@@ -23,8 +23,8 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	if c.backup || c.numApplied == 0 {
 		return nil
 	}
-	// The replay runs after the test has ended, but its state machines are created now. By then, the test may have
-	// released resources that are needed to create them.
+	// Create the state machines now, although they replay the log only after the test has ended. Creating them may need
+	// resources that the test releases when it ends.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
 	return &delayedReplay{own, own.begin(), own.begin()}
@@ -51,9 +51,9 @@ func (l *delayedReplay) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// As a control, replay the log before advancing the virtual clock. If that already gives new results, the test has
-	// closed or changed something that the state machines use. A later difference could not be blamed on the clock, so
-	// give up.
+	// As a control, replay the log once before advancing the virtual clock. If the results already differ from the
+	// original replay, the test has closed or changed something that the state machines use. In that case skip the
+	// check, which would wrongly blame the clock.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}

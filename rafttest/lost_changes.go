@@ -57,7 +57,8 @@ type mapAccesses struct {
 	machine typedMachine
 	entries map[entryID]*mapEntry
 	held    []*heldValue
-	// users maps the address behind a pointer, slice or map to the recorded typed.Map values that share it.
+	// users indexes the tracked typed.Map values by each address that they reference through a pointer, slice or map.
+	// It is used to find values that share memory.
 	users map[unsafe.Pointer][]*heldValue
 }
 
@@ -72,8 +73,8 @@ type mapEntry struct {
 	// stored is the value that the typed.Map currently has for this key. It is nil once the key is deleted.
 	stored  any
 	written bool
-	// held lists the copies of this key's value that the command may still modify. Each write to the key starts a new
-	// list.
+	// held lists the copies of this Map entry's value that the running command has, and may still modify. Writing the
+	// entry resets the list.
 	held []*heldValue
 }
 
@@ -81,8 +82,9 @@ type mapEntry struct {
 // later changes to the value are lost unless it is stored again.
 type heldValue struct {
 	entry *mapEntry
-	// These are a shallow and a deep copy of a value that a command has read from a typed.Map, or stored in it. If the
-	// command modifies the value through a pointer, slice or map, only the shallow copy changes.
+	// These fields are a shallow and a deep copy of one typed.Map value that a command is using. If the command
+	// modifies the value through a pointer, slice or map, only the shallow copy changes. So comparing the two reveals
+	// the modification.
 	shallow, original any
 	// settled is true once the command has stored this value in a typed.Map, or has overwritten its key. Changes to the
 	// value are then not reported as lost.
@@ -100,8 +102,8 @@ func (a *mapAccesses) record(field string, key, value any, write bool) {
 	if write {
 		settle(entry.held)
 		entry.held, entry.written = nil, true
-		// The command may be storing data that it read under another key, or from another Map. Changes to that data are
-		// not lost, so stop tracking every value that shares memory with the one being written.
+		// The value being written may share memory with values that the command has read from other Map entries. This
+		// write saves the changes to those values too, so don't report them as lost.
 		for p := range memory {
 			settle(a.users[p])
 			delete(a.users, p)
@@ -145,9 +147,9 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// A command may modify its copy of a Map value just to return it, which is no bug. But a command that forgets Set
-	// often returns the value too. So accept a change that appears in the result only if the command did write that
-	// key, or if the change merely removes or reorders data.
+	// Decide whether the command may have modified its copy of a Map value only to return it, which is harmless.
+	// Returning the value is not proof enough, because commands that forget Set often do that too. So also require that
+	// the command has written the key, or that the change only removes or reorders data.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
@@ -174,9 +176,9 @@ func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	})
 }
 
-// showsChange reports whether a command's result includes a field that the command has changed in a value. The result
-// and the value are given as maps from field path to text. If the command has only removed data, it is enough that the
-// result includes any field of the value.
+// showsChange reports whether a command's modification of a Map value is visible in the command's result. The arguments
+// are the result, the paths of the modified fields, and the modified value. Both maps go from field path to text. If
+// the command has only removed data, any remaining field of the value counts as modified.
 func showsChange(result map[string]string, changed []string, value map[string]string) bool {
 	lastStep := func(path string) string { return path[max(0, strings.LastIndexAny(path, ".[")):] }
 	shown := map[[2]string]bool{}
@@ -192,8 +194,8 @@ func showsChange(result map[string]string, changed []string, value map[string]st
 	return false
 }
 
-// sharesMemory reports whether value and state have a pointer, slice or map in common. If so, the command has saved the
-// value in the state directly, outside any typed.Map.
+// sharesMemory reports whether value and state have a pointer, slice or map in common. In that case, changes to the
+// value can reach the state without a call of Map.Set.
 func sharesMemory(value, state any) bool {
 	inState := memoryOf(state)
 	for p := range memoryOf(value) {

@@ -98,7 +98,8 @@ func (c *checker) savesDifferently(first *replayRun) string {
 }
 
 func (c *checker) dependsOnChance(first *replayRun) string {
-	// The virtual clock stands still during these replays, so a difference points to randomness and not to the time.
+	// Replay the log three times without advancing the virtual clock. If the results differ, the cause must be
+	// randomness, because the time is the same.
 	for range 3 {
 		if d := c.differ(first, c.replay(1), 0); d != "" {
 			return "the same log gives different results: " + d + "\nApply must depend only on the state " +
@@ -132,9 +133,9 @@ func (c *checker) dependsOnBatches(first *replayRun) string {
 	return ""
 }
 
-// snapshotPoints returns the positions in c.log at which snapshots and restores are tested. Position n means after the
-// first n entries. There are up to 8 evenly spaced positions, ending at the last applied entry, and one for each entry
-// that is flagged because a snapshot was restored there before.
+// snapshotPoints returns the positions in c.log at which to test taking and restoring a snapshot. Position n means
+// after the first n entries. It spreads up to 8 positions evenly over the applied entries, and adds the positions at
+// which the test has restored a snapshot before.
 func (c *checker) snapshotPoints() (all []int) {
 	const most = 8
 	for i := range most {
@@ -219,8 +220,8 @@ func (c *checker) keepsState(first *replayRun) string {
 }
 
 // restoresBadly checks that restoring a snapshot and applying the remaining entries has the same outcome as applying
-// the whole log. It returns a failure message, or "". With the flag "used", it restores into state machines that
-// already have data, to catch a Restore that keeps old state.
+// the whole log. It returns a failure message, or "". If the bool argument is true, each snapshot is restored into a
+// non-empty state machine, to catch a Restore that keeps old data.
 func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
 	for _, cut := range c.snapshotPoints() {
 		t := c.begin()
@@ -245,11 +246,11 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 	return ""
 }
 
-// differsBeforeRepeats compares the state of t, which was restored from a snapshot, with that of a plain replay. It
-// runs at the end of the real log, because the extra commands that the checker appends could overwrite a difference.
+// differsBeforeRepeats describes how t, which was restored from a snapshot, differs from a state machine that has
+// replayed the log. It returns "" if they are equal. The checker pads the log with repeats of earlier commands. Call
+// this method before applying those, because they could overwrite the difference.
 //
-// It checks only state machines of package typed. Others may legitimately differ at this point, by expired data that
-// they have not deleted yet.
+// Only state machines of package typed are checked. Others may delete expired data lazily, and so differ harmlessly.
 func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
@@ -293,8 +294,8 @@ func pointerType(result any) string {
 // and states of the real members, which applied the log over time, with a replay that applied it in one instant.
 func (c *checker) dependsOnPast(first *replayRun) string {
 	if len(c.members) == 0 {
-		// There is nothing to compare with. That is the case while a failing log is minimized, because no member has
-		// applied the shortened log.
+		// Skip the comparison with the real members, because none has applied this log. That happens while a failing
+		// log is being shortened to a minimal example.
 		return ""
 	}
 	differ := c.mismatch
@@ -328,10 +329,11 @@ func (c *checker) sameMembers() string {
 	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
-// compare describes the first member whose state differs from the given replay, or returns "".
+// compare checks each member's state against the expected replay of the log. It describes the first difference, or
+// returns "".
 //
-// It restores each member's snapshot into a new state machine, and first applies the extra commands that the checker
-// has appended to the log. That lets the state machine delete expired data, which only some members may still have.
+// It restores each member's snapshot into a new state machine, and applies the test commands at the end of c.log before
+// comparing. A state machine that deletes expired data lazily thus gets the chance to do so.
 func (c *checker) compare(want *replayRun, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()
@@ -345,8 +347,8 @@ func (c *checker) compare(want *replayRun, whose string) string {
 	return ""
 }
 
-// wrongFieldHint restores the snapshot of c.log[:cut], and looks for a field that does not get its original value back.
-// It returns a sentence about that field for the failure message, or "".
+// wrongFieldHint looks for a field of the state that has a different value after a snapshot and a restore. The snapshot
+// covers the entries c.log[:cut]. The result is a sentence about that field for the failure message, or "".
 func (c *checker) wrongFieldHint(cut int, used bool) string {
 	want, got := c.begin(), c.begin()
 	c.apply(want, 0, cut, 1)

@@ -85,9 +85,9 @@ func (g *Group) logNotes(found notes) {
 	}
 }
 
-// checkSlips runs the checks of [WithStrictChecks] at the end of the test, if commands were applied since the last
-// [Group.SameState]. It does nothing without that option: the checks replay the log, and a test that never calls
-// SameState may use commands that can't be replayed.
+// checkSlips runs the checks of [WithStrictChecks] at the end of the test, unless [Group.SameState] has already checked
+// all commands. Tests without that option are skipped, because the checks replay the log, and not every test's commands
+// can be replayed.
 func (g *Group) checkSlips() {
 	c := g.checker()
 	defer c.close()

@@ -41,9 +41,9 @@ func newObserver(m *member) *observer {
 		panics: &m.group.panics, semaphore: make(chan struct{}, 1)}
 }
 
-// wrapped returns o with the same optional interfaces as the user's state machine, out of BatchApplier, BackupChecker
-// and Digester. [fsm.Durable] is left out, because a test member always restarts with an empty state machine.
-// [checker.losesIndex] tests that interface separately.
+// wrapped returns o as a state machine that implements BatchApplier, BackupChecker and Digester exactly if the user's
+// state machine does. The result never implements [fsm.Durable], because a test member always restarts with an empty
+// state machine. [checker.losesIndex] tests Durable separately.
 func (o *observer) wrapped() fsm.StateMachine {
 	batcher, batches := o.machine.(fsm.BatchApplier)
 	checker, checks := o.machine.(fsm.BackupChecker)

@@ -25,7 +25,8 @@ func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note 
 		commandFrames(string(stack)))}
 }
 
-// commandFrames returns the part of a stack that lies between a panic and the call of the command.
+// commandFrames trims the stack trace of a command that has panicked. It keeps the frames from the panic down to the
+// user's command function.
 func commandFrames(stack string) string {
 	if _, below, found := strings.Cut(stack, "\npanic("); found {
 		stack = "panic(" + below
@@ -111,7 +112,8 @@ func (r *refusedPanics) list() notes {
 	return slices.Clone(r.notes)
 }
 
-// reportPanics reports the commands that the members have rejected for a panic since the last call.
+// reportPanics reports the commands that members have rejected because they panicked in a dry run. Each is reported
+// once: as a test failure with WithStrictChecks, and otherwise as a warning.
 func (g *Group) reportPanics() {
 	g.t.Helper()
 	if !g.strict {

@@ -13,8 +13,9 @@ const maxComparedBytes = 32 << 20
 
 // findChangesBeforeErrors records a warning for each command that modifies the state and then returns an error.
 func (c *checker) findChangesBeforeErrors(first *replayRun) {
-	// Two state machines replay the log. The first applies each failed command, to see whether the state changes. If it
-	// does, the second is advanced to just before that command, so that the two can be compared field by field.
+	// Replay the log on two state machines. The first detects a command that returns an error but still changes the
+	// state. The second lags behind, and provides the state from just before that command, so that the changed field
+	// can be named.
 	var t, before *replayRun
 	applied, appliedBefore, compared := 0, 0, 0
 	for i, value := range first.values {

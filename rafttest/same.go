@@ -74,8 +74,8 @@ func (g *Group) checkerOfMembers() *checker {
 	return c
 }
 
-// settled waits until all running members that have not been removed have applied all committed entries, and returns
-// those members.
+// settled waits until the members have applied all committed entries, and returns the members. It leaves out any that
+// are down or were removed from the group.
 func (g *Group) settled() (members []*member) {
 	g.t.Helper()
 	lead := g.Node(g.Leader())

@@ -46,8 +46,8 @@ func checkSchema(now schema, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
 	}
-	// The application writes its snapshots with its own code, so new fields of the state don't affect compatibility.
-	// Keep only the fields that the old schema lists, since old snapshots contain them.
+	// If the application has its own Snapshot method, ignore newly added state fields, because the library does not
+	// encode them. Still check the fields that the old schema lists, because old snapshots may contain them.
 	if now["snapshots"] == "own" {
 		maps.DeleteFunc(now, func(path, _ string) bool {
 			return roleOf(path) == inState && was[path] == ""

@@ -138,8 +138,8 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	// An application-wide option has disappeared from the schema. It must be typed.Atomic, because all other options
-	// are always listed.
+	// The new schema lacks an application-wide option that the old schema had. That option can only be typed.Atomic,
+	// because every schema lists all the others.
 	case setting:
 		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
 			"before an error, and a panic would stop every member. Keep the option.")
@@ -263,9 +263,9 @@ func (c *comparison) addedToArgument(path string) {
 	}
 }
 
-// addedToState decides whether a new field of the state is safe for a rolling upgrade. The release must also add a
-// command or an argument field, or raise the application's version. Otherwise only an existing command could set the
-// field, and that command would have different effects on old and new members.
+// addedToState decides whether adding a field to the state is safe for a rolling upgrade. It accepts the field only if
+// the same release adds a command, adds a field to an argument, or raises the application's version. Otherwise an
+// existing command presumably sets the new field, so old and new members would diverge.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
 	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {
@@ -296,7 +296,8 @@ var typeName = regexp.MustCompile(`\w+\.\w+`)
 
 var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)
 
-// sameOrWider reports whether two types are the same, except that numbers may be wider in the first.
+// sameOrWider reports whether the first type equals the second, or differs only by wider numeric types, such as []int64
+// instead of []int32.
 func sameOrWider(wide, narrow string) bool {
 	if number.ReplaceAllString(wide, "#") != number.ReplaceAllString(narrow, "#") {
 		return false

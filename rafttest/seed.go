@@ -25,8 +25,8 @@ func envNumber(name string) uint64 {
 	return n
 }
 
-// replay returns the line that tells the user how to repeat a failure. The argument variables holds the environment
-// assignments to print before "go test".
+// replay returns a line with the "go test" command that reproduces a failure. The last argument contains the
+// environment settings to put in front of that command.
 func replay(t testing.TB, seed uint64, variables string) string {
 	return fmt.Sprintf("\nseed %d; replay: %sgo test -run '^%s$'", seed, variables,
 		strings.ReplaceAll(t.Name(), "/", "$/^"))

@@ -14,8 +14,8 @@ import (
 // command's result in order to return it to a retry. With this option, the test fails for any result that would not
 // survive a restart, such as a sentinel error, or a struct that is not registered with encoding/gob.
 //
-// Without this option, only commands that the test itself applies in a session can fail the test. A result that is an
-// error is then only logged, because a program may compare errors by their text.
+// Without this option, such a result fails the test only if the test itself has applied the command in a session. Even
+// then, an error value only causes a warning: its text survives, and the program may need no more than that.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
 // losesResults looks for a command result that can't be serialized faithfully. Client sessions store results to answer
@@ -53,8 +53,8 @@ func (c *checker) losesResults(first *replayRun) string {
 }
 
 // onlyText reports whether err is just a message, without a sentinel or custom type that errors.Is or errors.As could
-// find. The second argument is the error from another run of the same command. An error value that both runs share must
-// be a sentinel.
+// find. To recognize sentinels, it also takes the error from a second run of the same command: only a sentinel is the
+// identical value in both runs.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
 		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {

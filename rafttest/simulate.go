@@ -14,23 +14,22 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/record"
 )
 
-// Simulate runs the state machine in simulated groups, one for each seed from 1 on. The library itself is tested in
-// this way. While clients send commands to all members, the members crash, lose power and restart, messages are lost
-// and delayed, disks fail, snapshots and backups are taken, sent and restored, and the membership changes. Ten
-// simulated seconds take about a tenth of a second. The same seed always gives the same run.
+// Simulate tests the state machine in the fault simulator that tests the library itself. It runs one simulated group
+// for each seed, starting with seed 1. While clients send commands to all members, the members crash, lose power and
+// restart, messages are lost and delayed, disks fail, snapshots and backups are taken, sent and restored, and the
+// membership changes. Ten simulated seconds take about a tenth of a second. The same seed always gives the same run.
 //
-// Commands arrive for less than ten seconds. So if something expires, let it live for a second at
-// most. Clocks are wrong, some by hours, so the time of the entries may leap that far ahead.
+// Clients send commands for less than ten simulated seconds, so use lifetimes of at most a second to test expiry. The
+// members' clocks are skewed, some by hours, so the timestamps of entries may jump that far ahead.
 //
 // Simulate needs [WithCommands]. Use [WithModel] to check the results. At the end Simulate runs all checks of
-// [Group.SameState]. A failure names the mistake, the few commands that show it, and the command line that repeats it.
+// [Group.SameState]. A failure names the bug, a few commands that expose it, and the command line that reproduces it.
 //
-// The environment variable RAFTTEST_SEEDS sets another number of seeds, and RAFTTEST_SEED runs just
-// that one. With the race detector, which makes them ten times slower, an eighth of the seeds run.
+// The environment variable RAFTTEST_SEEDS overrides the number of seeds, and RAFTTEST_SEED selects a single seed. The
+// race detector makes runs ten times slower, so with it only an eighth of the seeds run.
 //
-// Several seeds run at the same time. So the given functions may be called concurrently, and the
-// state machines must not share anything, such as a directory. [WithOptions] has no effect, and an
-// [fsm.LeaderWatcher] is not called.
+// Several seeds run at the same time. So the given functions may be called concurrently, and the state machines must
+// not share anything, such as a directory. [WithOptions] has no effect, and an [fsm.LeaderWatcher] is not called.
 func Simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...Option) {
 	t.Helper()
 	if failure := simulate(t, t.Log, seeds, machine, opts...); failure != "" {
@@ -120,7 +119,8 @@ func inVirtualTime(t *testing.T, f func()) {
 	done := false
 	defer func() {
 		if done {
-			_ = recover() // synctest.Test panics if goroutines are left
+			// Ignore the panic with which synctest.Test reports leftover goroutines.
+			_ = recover()
 		}
 	}()
 	synctest.Test(t, func(*testing.T) {
@@ -132,8 +132,8 @@ func inVirtualTime(t *testing.T, f func()) {
 // mistake is a bug that a simulation has found. Its text is empty if there is none.
 type mistake struct {
 	text string
-	// log contains the Raft log that exposes the bug, and is used to search for a shorter one. It is nil if the bug was
-	// not found by replaying a log.
+	// log is the checker that has found the bug by replaying a Raft log. It is kept to search for a shorter log with
+	// the same bug. It is nil if the bug was found in another way.
 	log *checker
 }
 
@@ -143,8 +143,8 @@ func (m mistake) shrink(t *testing.T) (text string) {
 	if m.log == nil {
 		return m.text
 	}
-	// Limit the search to five seconds of real time. The timer must be started here, outside the synctest bubble with
-	// its virtual clock.
+	// Spend at most five seconds of real time on shortening the failing log. Start the timer here, because inside the
+	// synctest bubble it would use the virtual clock.
 	var late atomic.Bool
 	defer time.AfterFunc(5*time.Second, func() { late.Store(true) }).Stop()
 	inVirtualTime(t, func() { text = m.log.shrink(m.text, late.Load) })

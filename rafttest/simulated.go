@@ -99,8 +99,9 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, m.machine, got)
-			// Two members have returned different results, possibly because of a faulty snapshot. Flag every log
-			// position at which a member has restored a snapshot, so that the diagnosis tests a restore there.
+			// If two members have returned different results, a faulty snapshot may be the cause. Flag every entry at
+			// which a member has restored a snapshot. When the log is later replayed to find the bug, a restore is
+			// tested at each flagged entry.
 			if m.mismatch != "" {
 				m.mismatched = next
 				for _, at := range m.restores {
@@ -114,12 +115,13 @@ func (m *simulated) Apply(e raft.Entry) any {
 	return nil
 }
 
-// OnConfiguration implements fsm.ConfigurationWatcher. It forwards c to the user's state machine, and records it as an
-// applied entry. It does not record a configuration that is only being repeated after a Restore.
+// OnConfiguration implements fsm.ConfigurationWatcher. It forwards c to the user's state machine, and adds c to the
+// history of applied entries if it is new. After a Restore, c is the snapshot's configuration, which the history
+// already has.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
-		// The simulator sets c.Version without knowing the user's application. For a state machine of package typed,
-		// replace it with the version that the application declares.
+		// Set the group's application version to the one that the user's typed.App declares. The simulator has chosen
+		// c.Version without knowing that application.
 		if _, ok := m.machine.(typedMachine); ok {
 			c.Version = versionOf(m.machine)
 		}

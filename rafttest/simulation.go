@@ -74,8 +74,8 @@ func newSimulation(s *settings, seed uint64) *simulation {
 	return r
 }
 
-// next returns the child of the given history node for the entry e. It creates the child if this is the first member to
-// apply e at that point.
+// next advances by one entry in the tree of applied entries that all simulated members share. It returns the given
+// node's child for e, and creates that child if no member has applied e there yet.
 func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
@@ -117,7 +117,8 @@ func (r *simulation) check() mistake {
 	}
 }
 
-// run runs the simulator. It describes the invariant of the library that was violated, or returns "".
+// run runs the simulator. It returns a failure message if the Raft library itself has violated an invariant, and
+// otherwise "".
 func (r *simulation) run() string {
 	commands, sample, room := r.random(0), r.random(1), 0
 	for range 100 {

@@ -81,8 +81,8 @@ func (w *textWriter) add(path string, v any) {
 	w.lines = append(w.lines, path+fmt.Sprint(v))
 }
 
-// element formats one value of a map or list. If w collects a map of field paths, it records an empty value as
-// "present", so that the members of a set are not lost.
+// element formats one value of a map or list. An empty value, as in a map[K]struct{}, normally produces no output. If
+// w.leaves is set, such a value is recorded as "present", so that its key still shows up.
 func (w *textWriter) element(path string, v reflect.Value) {
 	lines := len(w.lines)
 	if w.value(path, v); w.leaves != nil && len(w.lines) == lines && lines <= maxLines {

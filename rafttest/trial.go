@@ -34,8 +34,8 @@ type checker struct {
 	mismatch string
 	// backup is true if the group has restored a backup. Replaying the log then does not reproduce the members' state.
 	backup bool
-	// hint is a warning about a command result that a client session could not preserve across a restart. It is logged
-	// without failing the test.
+	// hint is a warning that a command's result can't be serialized, so a retry in a client session would not get it
+	// after a restart. The warning is logged without failing the test.
 	hint string
 	// notes are the likely bugs that fail the test only with WithStrictChecks.
 	notes notes
@@ -53,13 +53,13 @@ type checker struct {
 	machines []fsm.StateMachine
 	// first is the first state machine that the checker has created. It is used to format commands in messages.
 	first atomic.Pointer[fsm.StateMachine]
-	// c.at is the position in c.log of the entry being applied. c.calls counts the calls of state machines; if it stops
-	// growing, a state machine hangs.
+	// c.at is the position in c.log of the entry being applied. c.calls counts the calls into the user's state
+	// machines. The checker reports a hang if that count stops growing.
 	at, calls atomic.Int64
 }
 
-// checker.found is normally the index of the check that has failed. These special values mean that the state machine
-// has panicked, or has not returned.
+// These special values of checker.found mean that the user's state machine has panicked or hung. Any other value is the
+// index of the check that has failed.
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
