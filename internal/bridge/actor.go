@@ -11,9 +11,10 @@ import (
 // Actor is a state machine of package typed that also starts work by itself: it fires timers, sends events to
 // consumers, and runs background functions. The type parameter N is *node.Node. No method blocks.
 type Actor[N any] interface {
-	// Attach is called before the member starts.
+	// Attach gives the state machine access to the Raft member that will run it. It is called before that member
+	// starts.
 	Attach(m Member[N])
-	// Started is called once the member runs.
+	// Started notifies the state machine that its Raft member has started, so that it can start its background work.
 	Started()
 	// Lead is called when the member begins to lead a term, and with 0 when it no longer does.
 	Lead(term raft.Term)
@@ -34,7 +35,7 @@ type Warning struct{ Kind, Text string }
 // Member gives a state machine (an [Actor]) access to the Raft member that runs it, including internals that node.Node
 // does not export.
 type Member[N any] interface {
-	// Node returns the member.
+	// Node returns the *node.Node that runs the state machine.
 	Node() N
 	// Group returns the ID of the member's group.
 	Group() raft.GroupID
@@ -42,7 +43,7 @@ type Member[N any] interface {
 	Logger() *slog.Logger
 	// ElectionTimeout returns the current election timeout.
 	ElectionTimeout() time.Duration
-	// Now returns the time that an entry would get now, as far as this member knows.
+	// Now returns this member's estimate of the timestamp that a new log entry would get.
 	Now() time.Time
 	// Life returns a context that is canceled when the member stops.
 	Life() context.Context

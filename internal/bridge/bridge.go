@@ -14,14 +14,14 @@ import (
 // ErrNoGroup is cluster.ErrNoGroup.
 var ErrNoGroup = errors.New("no such group")
 
-// Command holds the settings of a call's node.ApplyOptions.
+// Command holds the values of the node.ApplyOption arguments that were passed with one command.
 type Command struct {
 	ExpectTerm raft.Term
 	Version    uint32
 	InSession  bool
 }
 
-// Read holds the settings of a call's node.ReadOptions.
+// Read holds the values of the node.ReadOption arguments that were passed with one read.
 type Read struct {
 	Mode     uint8 // a node.ReadMode
 	AtLeast  raft.Index
@@ -37,7 +37,8 @@ type Inside[N, A, R any] interface {
 	Read(opts []R) (Read, error)
 	// Leader returns the leader that a replica knows, or zero.
 	Leader(replica N) raft.Peer
-	// Settled reports whether a replica is a voter whose state may be read without asking its leader.
+	// Settled reports whether a replica may serve reads without contacting the leader. It must be a voter that has
+	// applied at least one entry, is not a witness, and has not diverged.
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)
@@ -67,19 +68,21 @@ func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A
 type Machine interface {
 	// Check returns an error if the machine would not understand a command.
 	Check(cmd []byte) error
-	// CheckQuery returns an error that wraps raft.ErrVersion unless the machine's definition of a query matches the
-	// caller's. shape is [Query].Shape, which callers of an earlier release leave empty.
+	// CheckQuery checks that this replica knows the named query, and that its result type has every field that the
+	// caller expects. If not, the error wraps raft.ErrVersion. shape describes the caller's result type, and is empty
+	// if the caller is too old to send it.
 	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply.
 	Ask(name string, arg []byte) ([]byte, error)
-	// Poll answers a feed reader's long poll within a few election timeouts. It checks by itself that the state is
-	// fresh enough.
+	// Poll answers a long poll for the events of a typed.Feed, within a few election timeouts. The caller needs no read
+	// barrier, because Poll itself waits for a lagging replica to catch up when necessary.
 	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
 	// NextChange returns a channel that is closed when the state may have changed.
 	NextChange() <-chan struct{}
 }
 
-// Find returns the first M among a state machine and those that it wraps, or the zero M.
+// Find returns sm as an M. If sm is not an M, Find follows its chain of Unwrap methods, as [errors.As] does. It returns
+// the zero value if the chain has no M.
 func Find[M any](sm fsm.StateMachine) (none M) {
 	for {
 		switch m := sm.(type) {
@@ -103,7 +106,8 @@ type Query[R any] struct {
 	// Poll is true if the call is a long poll for a feed's events (Machine.Poll), and false for an ordinary query
 	// (Machine.Ask).
 	Poll bool
-	// Shape describes the caller's definition of the query; see Machine.CheckQuery.
+	// Shape is an encoded description of the result type that the caller expects. The replica compares it with its own
+	// type in Machine.CheckQuery.
 	Shape []byte
 }
 
@@ -112,7 +116,7 @@ type Router[R any] interface {
 	// StateMachine returns a state machine that only serves to identify the group's application. It does not contain
 	// the group's data.
 	StateMachine() fsm.StateMachine
-	// Query returns the encoded reply.
+	// Query runs q on one of the group's replicas, and returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)
 	// KeysMayExpire reports whether all processes understand typed.ExpiringKey.
 	KeysMayExpire() bool
@@ -127,7 +131,8 @@ func NewHandle[R any](r Router[R]) Handle[R] { return Handle[R]{r} }
 
 func (h Handle[R]) routed() Router[R] { return h.router }
 
-// RouterOf returns the router of a target that embeds a [Handle], and otherwise nil.
+// RouterOf returns the [Router] that forwards calls to the replicas of target, a cluster.Group. It returns nil if
+// target does not embed a [Handle].
 func RouterOf[R, T any](target T) Router[R] {
 	if h, ok := any(target).(interface{ routed() Router[R] }); ok {
 		return h.routed()

@@ -30,12 +30,13 @@ type CallCounters struct {
 	_ [32]byte
 }
 
-// Calls holds the counters of a standalone member, or of all members of a Host. Members with the same methods share
-// their counters, so adding a group costs no memory, and removing a group does not lower the counts. The zero value is
-// empty.
+// Calls holds the metrics of commands and queries, for a standalone member or for all groups of a node.Host. Groups
+// that run the same application share their counters. So adding a group costs no memory, and removing a group does not
+// lower the counts. The zero value is ready to use.
 type Calls struct {
 	mu sync.Mutex
-	// tables has one set of counters for each distinct list of methods. The key is the list formatted as text.
+	// tables has one set of call counters for each application. The map key is the application's list of commands and
+	// queries, formatted as text.
 	tables map[string]callTable
 }
 

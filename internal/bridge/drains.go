@@ -6,11 +6,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains holds the callbacks that a cluster gives to the autopilot, which manages the members of the cluster's metadata
-// group. Through them, the autopilot asks which processes are being emptied of replicas and so should not vote, and
-// whether this process is waiting for the leader. It also reports the peers that it has discovered.
+// Drains holds callbacks from package autopilot into package cluster. The autopilot manages the membership of the
+// cluster's metadata group. It invokes the callbacks through [Drained], [NeedsLeader] and [Met], for example to ask
+// whether a process is being emptied of replicas and so should not vote.
 //
-// The autopilot embeds Drains. Drains has no exported method, so it adds nothing to the autopilot's API.
+// Drains has no exported method, so the autopilot can embed it without adding to its public API.
 type Drains struct {
 	drained     atomic.Pointer[func(raft.PeerID) bool]
 	needsLeader atomic.Pointer[func() bool]
@@ -35,9 +35,9 @@ func Drained(h DrainsHolder, id raft.PeerID) bool {
 // SetNeedsLeader sets the function that [NeedsLeader] calls.
 func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
 
-// NeedsLeader reports whether this process is unable to work until it reaches the group's leader. The second result is
-// true if h belongs to a cluster's directory group, which stores the catalog of groups. For other groups both results
-// are false.
+// NeedsLeader reports whether this process is blocked until it reaches the leader of the directory group, the Raft
+// group that stores a cluster's catalog. The second result reports whether h manages that group at all. If not, both
+// results are false.
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil

@@ -6,7 +6,7 @@ const End = "\xc1end"
 
 // Ending is a state machine that supports [End], the command that marks its group as deleted.
 type Ending interface {
-	// Ended reports whether the state machine has applied [End].
+	// Ended reports whether the state machine has applied [End], the command that marks its group as deleted.
 	Ended() bool
 }
 

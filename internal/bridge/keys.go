@@ -9,7 +9,7 @@ import (
 // ErrArgument is wrapped by the error of a typed call whose argument no member would accept.
 var ErrArgument = errors.New("the argument can't be encoded")
 
-// Delayed is an error whose cause lasts for a known time.
+// Delayed wraps a temporary error, and says how long the caller should wait before retrying.
 type Delayed struct {
 	Err  error
 	Wait time.Duration
@@ -48,8 +48,8 @@ func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // KeyKeeper is a state machine with a table of idempotency keys.
 type KeyKeeper interface {
-	// KeyPressure reports how full the table of idempotency keys is. limit is its capacity. Assuming that no key is
-	// added, high is when expiring keys bring it below 75% of the capacity, and full is when they bring it below 100%.
-	// KeyPressure does not wait for running commands.
+	// KeyPressure reports how full the table of idempotency keys is, without waiting for running commands. It returns
+	// the table's capacity and two times. If no key is added, the table stays at least 75% full until the first time,
+	// and completely full until the second.
 	KeyPressure() (limit uint64, high, full time.Time)
 }

@@ -8,19 +8,21 @@ import "errors"
 // process.
 var ErrFinal = errors.New("a retry would fail in the same way")
 
-// Final returns err with the mark [ErrFinal], and with the same text. It returns nil for nil.
+// Final wraps err so that it also matches [ErrFinal], which means that retrying is useless. The error's text is
+// unchanged. Final returns nil if err is nil.
 func Final(err error) error { return withMark(err, ErrFinal) }
 
-// ErrKeyUnused is wrapped by the error of a rejected command if an up-to-date state shows that its idempotency key is
-// unused. Only then may the caller be told that no attempt has changed anything. errors.Is still finds it after the
-// error was sent to another process.
+// ErrKeyUnused is added to the error of a rejected command when an up-to-date state shows that its idempotency key is
+// unused. It proves that no earlier attempt was applied either. Without it, the client must not be told that nothing
+// has changed. errors.Is still finds it after the error was sent to another process.
 var ErrKeyUnused = errors.New("no command has run with the key")
 
-// KeyUnused returns err with the mark [ErrKeyUnused], and with the same text. It returns nil for nil.
+// KeyUnused wraps err so that it also matches [ErrKeyUnused]. The error's text is unchanged. KeyUnused returns nil if
+// err is nil.
 func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
 
-// ErrKeyUnchecked is wrapped by the error of a rejected command if an earlier call with the same idempotency key may
-// have been applied. If the key is known to be unused, the error wraps [ErrKeyUnused] instead.
+// ErrKeyUnchecked warns that, although this call was rejected, an earlier call with the same idempotency key may have
+// been applied. Its opposite is [ErrKeyUnused].
 var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
 
 func withMark(err, mark error) error {

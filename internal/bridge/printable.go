@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// Printable is a state machine of package typed, which can print its data for an operator. Such a machine has no side
-// effects unless a member runs it.
+// Printable is a state machine of package typed that can print its state and its commands for an operator. A tool can
+// safely replay a log on it, because alarms and other side effects run only inside a Raft member.
 type Printable interface {
 	fsm.StateMachine
 	// Blank returns a new, empty state machine of the same application.
@@ -41,10 +41,11 @@ type PrintedCommand struct {
 // Outcome is the result of applying an entry.
 type Outcome string
 
-// These are the outcomes, as they are printed.
+// These constants describe to an operator what happened when a log entry was applied.
 const (
 	Applied Outcome = "applied"
-	Refused Outcome = "refused" // the method has returned an error
+	// Refused means that the application's code has run the command, and returned an error.
+	Refused Outcome = "refused"
 	// Repeated means that the command was recognized as a retry, by its idempotency key or its client session, and did
 	// not run again.
 	Repeated Outcome = "repeated"

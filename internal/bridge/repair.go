@@ -2,15 +2,15 @@ package bridge
 
 import "github.com/jraft-go/jraft/raft"
 
-// Repair holds the settings that a cluster passes to package placement when it repairs its groups automatically. In
-// this mode, a new replica that is still copying data is never removed for being slow. The next round of repairs deals
-// with it.
+// Repair holds the settings that a cluster passes to package placement when it repairs its groups automatically. With
+// these settings, placement never removes a new replica for catching up too slowly. It leaves that replica to the next
+// round of repairs.
 type Repair struct {
 	// Proceed is called before each action that the repair takes on a group. If it returns an error, the current step
 	// of the repair plan is canceled.
 	Proceed func(raft.GroupID) error
-	// Drained lists the processes that are being emptied of replicas. Each Host also stores its own record of such
-	// processes, but an automatic repair neither reads nor propagates those records.
+	// Drained lists the processes that are being emptied of replicas. An automatic repair relies on this list alone. It
+	// neither reads nor propagates the similar lists that the individual processes store.
 	Drained []raft.PeerID
 	// Crashing lists the processes that are in a crash loop.
 	Crashing []raft.PeerID

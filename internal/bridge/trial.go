@@ -10,17 +10,18 @@ import (
 // Trier is a state machine of package typed that does a dry run (a trial) of each command before the command is
 // proposed.
 type Trier interface {
-	// NeedsTrial reports whether cmd must be passed to Try.
+	// NeedsTrial reports whether cmd needs a dry run, by a call of Try, before it is proposed.
 	NeedsTrial(cmd []byte) bool
-	// Try test-runs cmd on the local state as if it were the log entry with the given ID, and rolls it back. It returns
-	// the bytes to propose, or an error if cmd must be rejected. The caller sets confirmed if it knows that the local
-	// state is up to date. Otherwise it must not trust an error.
+	// Try does a dry run: it applies cmd to the local state as the log entry with the given ID, and rolls it back. It
+	// returns the bytes to propose, or an error if cmd must be rejected. The last argument is true if the local state
+	// is known to be up to date. If it is false, an error may just be due to stale state.
 	//
-	// Along with an error, Try may return a command that only records the rejection. The caller proposes that command
-	// if the request may be a retry in a client session. Only applying the entry shows whether an earlier attempt has
-	// succeeded.
+	// Try may return both an error and bytes. The bytes are then a log entry that only records the rejection. Propose
+	// them if the request may be a retry in a client session, because only applying an entry reveals whether an earlier
+	// attempt has succeeded.
 	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 
-// TrierOf returns the [Trier] among a state machine and those that it wraps, or nil.
+// TrierOf returns sm as a [Trier], unwrapping sm if necessary. It returns nil if sm does not support dry runs of
+// commands.
 func TrierOf(sm fsm.StateMachine) Trier { return Find[Trier](sm) }
