@@ -104,8 +104,8 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	}
 }
 
-// failedToApply stops the member if err is an injected error from applying a batch or staging a backup. It reports
-// whether it did.
+// failedToApply stops the member and returns true if err, an error from applying entries, was injected by the
+// simulator.
 func (m *member) failedToApply(err error) bool {
 	if !storage.Injected(err) {
 		return false

@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assurance records when a member last had evidence that the voters it knows are working: it heard of a leader, or the
-// voters answered it. While that evidence is recent, the member must not accept a leader from outside its
-// configuration. The simulator tracks this independently of the code under test.
+// assurance records when a member last heard of a leader, and when each voter last answered it. The simulator uses
+// these times to decide, independently of the code under test, whether the member may follow a leader that its
+// configuration does not list.
 type assurance struct {
 	// ledAt is when the member last knew that its group had a leader: it was the leader, got a heartbeat, or heard from
 	// a voter that has a leader. Starting the member also sets ledAt.
@@ -43,11 +43,11 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has recently heard of a leader, or heard from a quorum of its voters. Such a
-// member must not accept a leader from outside its configuration.
+// assured reports whether the member has recently heard of a leader, or heard from a quorum of its voters. If so, it
+// must not follow a leader that its configuration does not list.
 //
-// The core asks its voters for four election timeouts before it accepts such a leader. Only the last 3.5 count as
-// recent here, because the member's clock may be fast.
+// The Raft core defines "recently" as four election timeouts. This function uses 3.5, because the member's clock may be
+// fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||
@@ -58,23 +58,23 @@ func (m *member) assured() bool {
 		})
 }
 
-// acceptsUnknownPeers reports whether the member is currently allowed to trust a peer outside its configuration that
-// wants to lead. The rules are in docs/internals/TRUST.md.
+// acceptsUnknownPeers reports whether the member may currently accept a candidate or leader that its configuration does
+// not list. A member needs to do so if it has missed membership changes. See docs/internals/TRUST.md.
 func (m *member) acceptsUnknownPeers() bool {
 	s := &m.Status
 	switch {
-	// The member has never had a leader, so it can't know the group's current voters.
+	// Accept any peer if the member has never had a leader, because it can't know the group's current voters.
 	case !m.Configuration().Founded() || !s.Configuration.Founded():
 		return true
-	// The member is the only voter that it knows of, and its own vote does not count. So it can't ask any voter whether
-	// an unknown peer is legitimate.
+	// Accept any peer if the member is the only voter in its configuration, and has lost its right to vote. It has no
+	// other voter to ask whether the peer is legitimate.
 	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID):
 		return true
 	case m.assured():
 		return false
 	}
 	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
-	// With StrictMembership, a member accepts unknown peers only if it has no vote and has not caught up since it
-	// started. It may be replaying old configurations that don't list the current leader.
+	// StrictMembership forbids following a leader that the configuration does not list. The exception is a member that
+	// can't vote and is still catching up after its start, because its partial log may not list the current leader yet.
 	return !m.c.strict() || noVote && !s.WasCurrent
 }

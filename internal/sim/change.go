@@ -22,8 +22,8 @@ type operator struct {
 	// aims supplies the random choices about witnesses. It is a separate stream, so that those choices don't affect the
 	// operator's other random choices.
 	aims *swarm.Stream
-	// last holds the edits that the operator requested last. from is the index of the configuration on which those
-	// edits were based.
+	// last is the operator's previous membership change, kept so that it can be repeated. It was based on the
+	// configuration at log index o.from.
 	last []message.Edit
 	from raft.Index
 }
@@ -85,8 +85,8 @@ func (o *operator) act() {
 	case stale < 0.2:
 		ifIndex = conf.Index - raft.Index(record.Bit(stale < 0.05 && conf.Index > 1))
 	}
-	// A user's call is forwarded to the leader, where admin.receive rejects changes that the group would not survive.
-	// Only a direct request needs that check here.
+	// Skip a change that would leave the group without a quorum. For a simulated user's call, admin.receive does that
+	// check later, when the call reaches the leader.
 	if user {
 		m.userCalls(&checkers.Call{Edits: edits}, ifIndex, patience)
 	} else if !c.survivesChange(m, edits) {

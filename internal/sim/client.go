@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// op is an operation of a client at a member.
+// op is one read or write that a simulated client sends to a member.
 type op struct {
 	checkers.Op
 	// client is the simulated client that issued the operation. It is nil if a test script or the simulator itself
@@ -29,7 +29,7 @@ type op struct {
 	// err is why the operation failed.
 	err error
 
-	// proposal holds a write's data until the member fetches it through the Proposal method.
+	// proposal is the command that a write submits. It is stored here until the member calls op.Proposal.
 	proposal core.Proposal
 }
 
@@ -225,7 +225,7 @@ func (m *member) onReads(_ time.Duration, group []*decide.Read, answer core.Read
 	}
 }
 
-// served notes the index that a read has to wait for.
+// served checks and records the read index i that the read o was given.
 func (o *op) served(i raft.Index) {
 	o.m.c.history.Served(&o.Op, i)
 	o.Fate, o.At.Index = checkers.Placed, i
@@ -242,7 +242,8 @@ func (o *op) Ready(err error) {
 	o.settle(checkers.Acked)
 }
 
-// Abandoned implements member.Reader. A read is checked even if its client has moved on.
+// Abandoned implements member.Reader. It always returns false, so that a read is served and checked even after its
+// client has timed out.
 func (o *op) Abandoned() bool { return false }
 
 // settle ends an operation with its outcome.

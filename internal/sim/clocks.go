@@ -15,7 +15,7 @@ type clocks struct {
 	sleepAt time.Duration
 	// ahead is how far the wall clock is ahead of the true time.
 	ahead time.Duration
-	// shown is an upper bound of all times that the wall clock has shown.
+	// shown is an upper bound on the wall clock's readings so far, including those from before the clock was set back.
 	shown ceiling
 
 	// disturbed is set if the member has not read its clocks since the last clock fault: a suspension or a jump of the
@@ -33,7 +33,8 @@ func (m *member) awake() time.Duration {
 	return m.c.now - m.Suspended
 }
 
-// endSuspension is called when the machine resumes or loses power.
+// endSuspension adds the time that the machine has just spent suspended to m.Suspended. It is called when the machine
+// resumes or loses power.
 func (m *member) endSuspension() {
 	if m.sleepAt != 0 {
 		m.Suspended += m.c.now - m.sleepAt

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Config says what to run.
+// Config holds the seed and the options of one simulation run.
 type Config struct {
 	Seed uint64
 	// Only, if not nil, lists the only faults that may happen.
@@ -73,14 +73,15 @@ type Cluster struct {
 	entryTimes ceiling
 	// filter returns how many copies of a message are delivered. Scripts may set it.
 	filter func(from, to int, data []byte) int
-	// downgraded makes members speak protocol revision 0 from their next start. Scripts may set it.
+	// downgraded makes members use the oldest version of the wire protocol from their next start. Scripted tests may
+	// set it.
 	downgraded bool
 	// withoutRelay lists the machines that a test starts with protocol revision 3, an older version in which witnesses
 	// can't relay entries to other voters.
 	withoutRelay []int
 
-	// out is the output buffer of all members. Sharing it exposes any member that still uses the buffer after its event
-	// loop iteration has ended.
+	// out is the buffer for the Raft core's output. All members deliberately share it, to expose code that keeps using
+	// the buffer after its event loop iteration has ended.
 	out core.Output
 }
 
@@ -134,8 +135,8 @@ func Run(cfg Config) (r record.Report) {
 	return
 }
 
-// failure turns a panic into a report: the finding of a checker, a violated assertion of the code
-// under test, or any other panic there.
+// failure converts the recovered panic value p to a failure report. The panic may come from an invariant checker, or
+// from the code under test.
 func (c *Cluster) failure(p any) *record.Failure {
 	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil}
 	switch v := p.(type) {
@@ -172,13 +173,13 @@ func (c *Cluster) build() {
 	}
 	if c.User != nil {
 		c.swarm.MakeRoom(c.User.Bytes)
-		// Use no state machines that persist their own state, because the user's state machine is empty after each
-		// restart.
+		// Don't simulate state machines that persist their own state. The state machine from Config.User is recreated
+		// empty at each restart.
 		c.swarm.Databases = 0
 		// Apply entries one at a time, so that a panic in the user's state machine is reported for the exact entry.
 		c.swarm.Batchers = 0
-		// Use no gob-encoded results. Gob numbers types per process, so encoding ours could change the bytes that the
-		// user's code produces.
+		// Keep the simulator from using gob for command results. Gob's type IDs are global to the process, so that
+		// could change the bytes that the state machine from Config.User encodes.
 		c.swarm.Results.Varied = false
 	}
 	if c.Budget == 0 {

@@ -41,8 +41,8 @@ func (c *Cluster) checkCompaction() {
 	}
 }
 
-// checkLeftovers checks that interrupted installs and removals have left no files behind, once the member has taken a
-// snapshot of everything.
+// checkLeftovers checks that no partly downloaded or partly deleted snapshot remains on disk. Call it after the member
+// has taken a snapshot of its whole log.
 func (m *member) checkLeftovers() {
 	names, err := m.disk.FS.List("snap")
 	m.c.check(err == nil, "disk", "m%d: list the snapshots: %v", m.Index, err)

@@ -45,8 +45,9 @@ func (c *Cluster) degraded() {
 		changes *= 2 + int((c.now-began)/(9*c.swarm.Election))
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
-		// Require fewer successful writes. A malicious learner can force an election once in ten election timeouts.
-		// Each time, a faulty member with a high priority may win, and stall the group for five timeouts.
+		// Require fewer successful writes, because the simulated attacker can force an election every ten election
+		// timeouts. A faulty member with a high priority may win each of those elections, and block writes for five
+		// timeouts.
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
@@ -61,8 +62,8 @@ func (c *Cluster) degraded() {
 		c.summary())
 }
 
-// mostChanges is how many leader changes are allowed while only a majority is healthy. Some are legitimate: a faulty
-// leader may notice late that it can't make progress, and another leader may have to transfer leadership.
+// mostChanges is how often the leader may change while a minority of the members is faulty. It is not 0, because a
+// faulty leader may step down late, and its successor may then transfer leadership.
 const mostChanges = 4
 
 // hostileLearner reports whether the simulated attacker, which forges messages, is currently a learner of the group.
@@ -94,8 +95,8 @@ func (c *Cluster) silenceHostile() {
 	}
 }
 
-// mustServe returns how many of the test writes, out of servingTries, must be acknowledged promptly. It requires fewer
-// if the group has a malicious learner, which can depose the leader once in ten election timeouts.
+// mustServe returns the number of test writes that must succeed promptly. That is normally 90% of servingTries. It is
+// two thirds if the simulated attacker is a learner, because a learner can force elections.
 func (c *Cluster) mustServe(served int) int {
 	const usual = servingTries * 9 / 10
 	if c.history.Excuse(checkers.HostileLearner, served < usual && c.hostileLearner()) {
@@ -168,9 +169,9 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// putHelpersFirst sorts list in the order in which members should be made faulty. The member that was partitioned away,
-// c.away, comes last. The voters in its outdated configuration come first: losing them is the hardest case, because
-// they could tell it the current configuration.
+// putHelpersFirst sorts list so that the members to be made faulty come first. The order makes recovery hardest for
+// c.away, a member that has missed membership changes. The voters that c.away could ask for the current configuration
+// come first, and c.away itself comes last.
 func (c *Cluster) putHelpersFirst(list []*member) {
 	rank := func(m *member) int {
 		switch {

@@ -15,7 +15,7 @@ const groupTime = "I51 time is the group's, and moves on"
 // fastest simulated clock rate.
 type ceiling struct{ atStart time.Time }
 
-// fastest returns how far the fastest simulated clock has advanced at a virtual time.
+// fastest converts a true duration to the duration that the fastest simulated clock measures, which is 10% longer.
 func fastest(now time.Duration) time.Duration { return now + now/10 }
 
 func (c *ceiling) raise(now time.Duration, shown time.Time) {
@@ -28,9 +28,9 @@ func (c *ceiling) covers(now time.Duration, t time.Time) bool {
 	return !t.After(c.atStart.Add(fastest(now)))
 }
 
-// checkEntryTimes checks that a leader does not give entries a future timestamp that only its own clock shows. Each
-// timestamp may be only slightly ahead of some other machine's clock, or of the time extrapolated from an earlier
-// entry. A sole voter is exempt.
+// checkEntryTimes checks that a leader whose clock is far ahead does not stamp entries with future times. A timestamp
+// is acceptable if it is not much later than another machine's clock, or than an earlier entry's timestamp plus the
+// time since then. A sole voter is exempt.
 func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {
@@ -38,8 +38,8 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 		// Tolerate a clock skew of one second plus the leader's election timeout, which may have been raised at run
 		// time.
 		t := e.Time.Add(-time.Second - max(c.swarm.Election, m.LongestTimeout))
-		// A sole voter has no other clock to compare with. It still counts as alone for the configuration entry that
-		// adds more voters.
+		// Exempt a leader that is the only voter, because it has no other clock to check its own against. The exemption
+		// includes the configuration entry that adds more voters.
 		conf := &m.Status.Configuration
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
 		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)

@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// fire reports whether to inject a fault, and records the fault if so. drawn is the caller's random decision to inject
-// it. The fault is suppressed if its class is disabled, or if Config.Only excludes it. Once random faults have ended,
-// only classes for which Class.Lasting is true are injected.
+// fire reports whether to inject a fault, and records the fault if so. The caller makes the random choice, and passes
+// it as the last argument. fire overrules that choice if the fault's class is disabled, or if Config.Only excludes the
+// fault. After the phase of random faults, it allows only long-lasting faults such as dead links.
 func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
 	if !drawn || !c.swarm.On[class] || !c.firing && !class.Lasting() {
 		return false
@@ -128,8 +128,8 @@ func (c *Cluster) oneWay(e *episode) {
 	c.after(e.span, c.cut([]int{a}, []int{b}))
 }
 
-// cutLane cuts one lane of a link, so that entries get lost and heartbeats don't, or the other way
-// round.
+// cutLane temporarily blocks one kind of traffic from a random member: log entries, control messages such as
+// heartbeats, or snapshot transfers.
 func (c *Cluster) cutLane(e *episode) {
 	a := c.pickMember(e).Index
 	b := []int{(a + 1 + swarm.Scale(e.more, max(len(c.members)-1, 1))) % len(c.members)}
@@ -167,8 +167,8 @@ func (c *Cluster) isolate(e *episode) {
 	l := c.pickMember(&episode{who: e.who, which: 0})
 	me, rest := []int{l.Index}, c.others(l.Index)
 	if c.fire(swarm.Stall, l.Index, c.swarm.On[swarm.Stall] && e.sides[0] < 0.5) {
-		// Stall the disk of the leader that is being isolated. This tests a write of unreplicated entries that finishes
-		// after a new leader has truncated those entries.
+		// Also stall the isolated leader's disk. This tests a new leader overwriting entries that the old leader is
+		// still writing to disk.
 		l.disk.Hang = time.Duration(2 * e.sides[1] * float64(e.span))
 	}
 	switch swarm.Scale(e.more, 3) {
@@ -280,7 +280,7 @@ func (m *member) crash(power bool, restart time.Duration) {
 	m.restartAfter(restart)
 }
 
-// fails stops the member with an error, as the real host does, and schedules its restart.
+// fails shuts the member down after a fatal error, as production code would, and schedules its restart.
 func (m *member) fails(err error) {
 	m.note("stops")
 	m.cause = err
@@ -299,8 +299,8 @@ func (c *Cluster) mayDamage(m *member) bool {
 	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }
 
-// crashIfPoweredOff crashes the member if err says that its file system has stopped, which scripts arrange. It
-// reports whether it did.
+// crashIfPoweredOff crashes the member and returns true if err shows that a test has cut the power to the member's file
+// system.
 func (m *member) crashIfPoweredOff(err error) bool {
 	if !errors.Is(err, vfs.ErrCrashed) {
 		return false

@@ -98,7 +98,8 @@ func (c *Cluster) awaitBestLeader() time.Duration {
 // of higher priority. It is reached after five consecutive failures.
 const longestPause = 350
 
-// retryChange asks the leader for the edits until they are made.
+// retryChange requests a membership change from the leader until it succeeds, and fails the run at the deadline. The
+// callback computes each attempt's change from the leader's configuration.
 func (c *Cluster) retryChange(
 	deadline time.Duration, edits func(*raft.Configuration) []message.Edit,
 ) {
@@ -150,7 +151,9 @@ func (c *Cluster) oneMoreChange(conf *raft.Configuration, which, who float64) (e
 		p := conf.Voters[swarm.Scale(who, len(conf.Voters))]
 		edits = append(edits, message.Edit{Kind: message.EditRemove, Peers: []raft.Peer{p}})
 	}
-	if _, err := message.ApplyEdits(conf, edits); err != nil { // for instance, no remaining voter may lead
+	// If the random change is invalid, for example because it removes the last electable voter, change a voter's
+	// priority instead.
+	if _, err := message.ApplyEdits(conf, edits); err != nil {
 		p := conf.Voters[slices.IndexFunc(conf.Voters, func(p raft.Peer) bool { return !isWitness(p) })]
 		p.Priority = 0
 		return []message.Edit{{Kind: message.EditPriority, Peers: []raft.Peer{p}}}

@@ -53,8 +53,9 @@ func (c *Cluster) liveness() {
 	c.checkEnd()
 }
 
-// checkPace fails the run if recovering from the faults took more than a fraction of the worst-case time,
-// convergenceBound. handover is the part of that recovery spent waiting for the highest-priority voter to lead.
+// checkPace fails the run if the cluster was unusually slow to recover from the faults. The first argument is the total
+// recovery time. The second is the time spent transferring leadership to the highest-priority voter, which is not
+// counted if it is long.
 func (c *Cluster) checkPace(took, handover time.Duration) {
 	h, usual := c.history, c.convergenceBound()/usualShare
 	if h.Excuse(checkers.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
@@ -65,8 +66,9 @@ func (c *Cluster) checkPace(took, handover time.Duration) {
 		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
-// usualShare is the factor by which convergenceBound exceeded the convergence time of the slowest of 20,000 simulated
-// clusters. The bound is that loose because it assumes that everything goes wrong at once.
+// usualShare sets the time limit for a normal recovery, which is convergenceBound()/usualShare. The slowest of 20,000
+// simulated runs took that long. convergenceBound itself is too loose, because it assumes that everything goes wrong at
+// once.
 const usualShare = 3
 
 // checkEnd compares the members' logs and states at the end of a run.
@@ -129,10 +131,9 @@ func (c *Cluster) repair() {
 	}
 }
 
-// convergenceBound returns the worst-case time for the cluster to converge after the faults end. It allows time for
-// delayed events to finish, for 20 elections, and for replicating the longest log one entry per round trip, because the
-// limits may be that tight. On links of limited speed it also allows for queued messages, for detecting their loss, and
-// for sending each entry three times.
+// convergenceBound returns the worst-case time for the cluster to converge after the faults end. It adds up the time
+// for delayed events to finish, for 20 elections, and for replicating the longest log. It assumes one entry per round
+// trip, because a run's flow control may allow no more. On slow links it also allows for queueing and retransmissions.
 func (c *Cluster) convergenceBound() time.Duration {
 	w, round := &c.swarm, c.roundTime()
 	longest := 0
@@ -153,7 +154,7 @@ func (c *Cluster) inFlightTime() time.Duration {
 			late += w.Span[class]
 		}
 	}
-	// Leases and timers that began under a temporarily raised election timeout keep their longer duration.
+	// If the run may have raised the election timeout, allow time for the longer leases and timers to expire.
 	if w.On[swarm.Tune] {
 		late += swarm.MostTuned * w.Election
 	}

@@ -28,14 +28,15 @@ func (c *Cluster) verdictDelay() time.Duration {
 	return (health.Patience+4)*c.swarm.Election + 20*c.roundTime()
 }
 
-// claim identifies one way in which a health report can be wrong about a member, such as missing that member's fault.
+// claim identifies a possible error in a health report: the kind of error, such as an overlooked fault, and the member
+// that it concerns.
 type claim struct {
 	what  string
 	about raft.PeerID
 }
 
-// dispute records whether statement k of the health report v is currently wrong. It fails the run if the statement has
-// been wrong continuously for longer than verdictDelay.
+// dispute tracks how long the leader's health report v has contained the error k. Reports may lag behind reality, so
+// the run fails only if the error persists for longer than verdictDelay.
 func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	since, disputed := c.disputed[k]
 	switch {
@@ -49,9 +50,11 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	}
 }
 
-// checkVerdict compares the leader's health report with the injected faults, and with the outcome of a test write. If
-// the write is late only because the leader is still applying older entries, the report may say that the group can
-// commit, but must list the leader as behind.
+// checkVerdict checks that leader l's health report lists the faulty members, and that its CanCommit field matches the
+// outcome of a test write.
+//
+// A write may be committed but still unanswered, because l is slow to apply entries. CanCommit may then be true,
+// provided that the report lists l as lagging.
 func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
@@ -74,8 +77,9 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 			working++
 		}
 	}
-	// Check that the report does not overstate how many more voters may fail (v.Spare). The leader needs time to notice
-	// each new fault, so the grace period restarts whenever the number of working voters changes.
+	// Check that the health report does not overstate v.Spare, the number of further voter failures that the group can
+	// survive. Track this error separately for each number of working voters, so that the leader gets time to notice
+	// each new fault.
 	tooMany := v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2
 	for n := range len(c.members) + 1 {
 		c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", n), l.ID},
@@ -94,12 +98,13 @@ func (c *Cluster) brokenFor(l, m *member) bool {
 
 func blames(v *health.Verdict, id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f health.Finding) bool {
-		// Ignore findings that a peer belongs to another group. Package checkers verifies those in statusIsTrue.
+		// Don't count health.Mismatched, which says that the peer belongs to another group. Package checkers verifies
+		// that kind of problem separately.
 		return f.Member == id && f.Kind != health.Mismatched
 	})
 }
 
-// checkGreen requires that, soon after healing, no member's health verdict reports a problem.
+// checkGreen checks that soon after all faults are repaired, no member's health report lists a problem.
 func (c *Cluster) checkGreen() {
 	for deadline := c.now + c.verdictDelay(); ; c.runUntil(c.now + c.swarm.Heartbeat) {
 		at := slices.IndexFunc(c.group(), c.seesRed)

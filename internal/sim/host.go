@@ -27,8 +27,8 @@ type host struct {
 	volume        *storage.Volume
 	connections   []connection // indexed by the receiving host
 	livenessLinks []*link      // indexed by the receiving host
-	// sleepless is set if the host exchanges no process-level heartbeats, like a process that calls node.Start. Its
-	// groups then can't pause their own heartbeats when idle.
+	// sleepless is set if the host sends no host-to-host heartbeats, like a process that uses node.Start instead of
+	// node.Host. Its groups must then keep sending Raft heartbeats even when idle.
 	sleepless bool
 	life      uint64 // rises with each boot and each crash
 	process
@@ -47,8 +47,8 @@ type process struct {
 	// because its random order would make runs nondeterministic.
 	heard map[raft.PeerID]lastHeartbeat
 
-	// turnAt is the virtual time at which the members' event loop runs next, and livenessAt is when the failure
-	// detector does. Each is 0 if its timer is not set.
+	// turnAt and livenessAt are the virtual times of the next run of the event loop and of the failure detector,
+	// respectively. Each is 0 if no run is scheduled.
 	turnAt, livenessAt time.Duration
 	// stuck is set while the members' shared event loop is blocked. The host still sends its process-level heartbeats.
 	stuck    bool
@@ -110,8 +110,8 @@ func (h *host) after(d time.Duration, f func()) {
 	})
 }
 
-// arm schedules f for time t on the host's clock, possibly with a small random delay. *timer holds the pending
-// deadline. If that deadline is already as early or earlier, arm does nothing.
+// arm sets a timer that calls f at time t on the host's clock, or slightly later. It stores the deadline in *timer. It
+// does nothing if that timer is already set to fire by t.
 func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	if t-h.clock() > time.Hour {
 		return
@@ -133,7 +133,8 @@ func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	})
 }
 
-// boot starts the process. While faults fire, it starts some groups late or not at all.
+// boot starts the host's process. During the phase of random faults, it sometimes delays the start of a member for a
+// long time.
 func (h *host) boot() {
 	if h.shard != nil {
 		return
@@ -212,8 +213,8 @@ func (h *host) pause(d time.Duration) {
 	})
 }
 
-// resume unpauses the host. It randomly runs the host's own deferred timers and heartbeats either before or after the
-// messages that are waiting for its members.
+// resume unpauses the host, and runs the events that were deferred during the pause. It randomly chooses whether the
+// host's events or its members' events run first.
 func (h *host) resume() {
 	late := time.Duration(h.draw.Pick(2)) * time.Microsecond
 	for _, f := range h.deferred {

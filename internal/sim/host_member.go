@@ -30,18 +30,18 @@ type hosting struct {
 	askedToShed bool
 
 	bug bug
-	// tripped is set once the defect injected through the bug field has triggered, so that the member is expected to
-	// fail.
+	// tripped is set once the member has hit an injected bug. The member is then expected to fail.
 	tripped bool
 
 	// turnAt is when the member's event loop last ran, on the member's own clock.
 	turnAt time.Duration
-	// heardAt is when the member last received a message from its group, or was a quorum by itself.
+	// heardAt is when the member last received a message from its group. For a sole voter, which needs no messages, the
+	// checks set it to the current time.
 	heardAt time.Duration
 	// sentAt is when the member last sent a message to a peer that was running and free of faults.
 	sentAt time.Duration
-	// misledFor counts the consecutive election timeouts for which the member has stayed idle although its leader has
-	// stopped or been replaced.
+	// misledFor counts the consecutive election timeouts for which the member has stayed quiescent without noticing
+	// that its leader has stopped or been replaced.
 	misledFor int
 }
 
@@ -58,7 +58,8 @@ const (
 // takeSeat registers a starting member with its host's shared event loop and failure detector.
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
-	// Sometimes restart an initial voter that has lost its data with its original Peers option.
+	// If one of the initial voters has lost its data, sometimes restart it with the peer list from the original
+	// bootstrap.
 	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) {
 		o.Peers = m.c.first
 	}
@@ -148,8 +149,8 @@ func (m *member) sendShared(msg *raft.Message) {
 	m.seat.Send([]raft.Message{*msg}, m.machine)
 }
 
-// digest hashes the member's state, so that the group can compare its replicas. It delivers the hash after a random
-// delay, to test the case that the idle group has stopped its heartbeats by then.
+// digest hashes the member's state, so that the group can check that its replicas agree. It reports the hash after a
+// random delay, to test that the check completes even if the group has become quiescent meanwhile.
 func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	d := message.Digest{Index: at}
 	if pin != nil {

@@ -90,9 +90,11 @@ func (h *hostile) act() {
 	l.send(data, control, l.deliver)
 }
 
-// mayForge reports whether the simulated attacker may send msg. It excludes two attacks that the library is documented
-// not to prevent. One is any message to a member that currently has to trust peers outside its configuration. The other
-// is a valid command from an attacker that is a learner, because learners may propose commands.
+// mayForge reports whether the simulated attacker may send msg. It rules out two attacks that the library is documented
+// not to prevent.
+//
+// The attacker may send nothing to a member that currently accepts unknown peers as leaders, as a new member does. And
+// while the attacker is a learner it may not propose valid commands, because the leader would rightly accept them.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
 	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {

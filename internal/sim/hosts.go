@@ -46,8 +46,8 @@ func (c *Cluster) hosts() {
 	if s.draw.Chance(0.2) {
 		s.compares(g)
 	}
-	// Sometimes send a few spaced-out writes first. They make the leader postpone its heartbeats, so the outage below
-	// is also tested in that state.
+	// Sometimes write at a low rate before injecting the outage. A leader sends heartbeats less often under such light
+	// load, and must still handle the outage.
 	if s.draw.Chance(0.4) {
 		s.checkSparseWrites(g, 10)
 	}
@@ -56,8 +56,8 @@ func (c *Cluster) hosts() {
 	c.now += before
 }
 
-// newSite boots the hosts. Virtual time restarts at 0, so that this phase behaves the same with and without the
-// earlier phases.
+// newSite creates and boots machines that each run several Raft groups. It resets virtual time to 0, so that this part
+// of a simulation can be replayed on its own.
 func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	c.queue, c.now, c.report.Hosts = eventQueue{}, 0, map[string]int{}
 	s := &site{
@@ -86,14 +86,16 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	return s
 }
 
-// first returns the first group, whose parameters and faults also apply to everything that the groups share.
+// first returns the first Raft group. The hosts use that group's parameters and fault injection for shared resources,
+// such as the links between hosts.
 func (s *site) first() *Cluster { return s.groups[0] }
 
 func (s *site) count(what string) { s.counts[what]++ }
 
 func (s *site) elapse(d time.Duration) { s.first().runUntil(s.now + d) }
 
-// fill makes the first group write large commands for as long as its clients run.
+// fill keeps writing large commands to the first group, to fill the segments of the log that all groups share. It stops
+// when the clients stop.
 func (s *site) fill() {
 	g := s.first()
 	if !g.serving {
@@ -120,8 +122,8 @@ func (s *site) heal() {
 	s.settle()
 }
 
-// healWithout repairs all hosts, and at once powers off h. It checks that the groups that don't need h still catch up
-// and become quiescent.
+// healWithout tests recovery while host h is down. It repairs all faults, and powers off h. Every group that has a
+// quorum without h must then catch up and become quiescent.
 func (s *site) healWithout(h *host) {
 	s.repair()
 	able := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
@@ -143,7 +145,8 @@ func (s *site) repair() {
 		h.volume.SetSpace(-1)
 		h.volume.Release()
 		for _, m := range h.members {
-			// Clear any injected bug, and cancel leader-only work, which would keep the group from becoming quiescent.
+			// Clear any injected bug. Also cancel the application's leader-only task, because the lease that it needs
+			// would keep the group from becoming quiescent.
 			if m.bug = noBug; m.up() && m.levels.WantsTenure {
 				m.levels.WantsTenure = false
 				m.arrived()

@@ -28,8 +28,8 @@ const (
 // noticeTimeouts is how many election timeouts a member may take to notice an event on another host.
 const noticeTimeouts = 12
 
-// noteAlone treats a member that is a quorum by itself as having just heard from its group, because it needs no
-// messages to confirm a read or a lease.
+// noteAlone sets m.heardAt, the time of the last contact with the group, to now if m is the only voter. A sole voter
+// needs no messages to confirm a read or a lease.
 func (m *member) noteAlone() {
 	if checkers.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
 		m.heardAt = m.c.now
@@ -63,13 +63,13 @@ type lastHeartbeat struct {
 	// reported that it is stalled, or that it does not hear this host.
 	goodUntil time.Duration
 	// ghostUntil is the time until which the checker ignores the peer's heartbeats. It is set when a delayed heartbeat
-	// arrives from a process of the peer that has since exited. Heartbeats identify their process by a random
-	// number, so the receiver may briefly mistake the dead process for the peer's newest one.
+	// from before the peer's last crash arrives. Such a heartbeat can briefly confuse the failure detector, which can't
+	// tell which of the peer's processes is newer.
 	ghostUntil time.Duration
 }
 
-// noteHeartbeat records a process-level heartbeat from another host for the checkers. If a local follower relies on
-// such heartbeats from its leader's host, it counts as having heard the leader, and must not support an election.
+// noteHeartbeat records a host-to-host heartbeat for the invariant checkers. Some followers rely on these instead of
+// Raft heartbeats. For them it counts as contact with their leader, if that leader runs on the sending host.
 func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
@@ -90,8 +90,8 @@ func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	}
 }
 
-// noteLink tells the checkers that a follower may support an election despite recent heartbeats between the hosts. It
-// does so if the follower's leader no longer leads, or if the two hosts don't hear each other.
+// noteLink exempts follower m from the check against needless elections if m has a reason to want one: its leader has
+// been deposed, or the heartbeats between their hosts have failed.
 func (m *member) noteLink() {
 	last, beats := m.host.heard[m.Status.Leader]
 	if beats && (m.c.now >= last.goodUntil || !m.followsLeader()) {
@@ -105,8 +105,8 @@ func (m *member) followsLeader() bool {
 	return l != nil && l.ID == m.Status.Leader && l.Status.Term == m.Status.Term
 }
 
-// watchSleepers checks, once per election timeout, that no member stays idle for long after its leader has stopped or
-// been replaced (invariant I91). That must hold under all faults.
+// watchSleepers checks, once per election timeout, that a quiescent member wakes up soon after its leader has stopped
+// or been replaced (invariant I91). That must hold under all faults.
 func (s *site) watchSleepers() {
 	for _, h := range s.hosts {
 		for _, m := range h.members {
@@ -125,13 +125,14 @@ func (s *site) watchSleepers() {
 	s.first().after(s.election, s.watchSleepers)
 }
 
-// followsStaleLeader reports whether a running member is idle although its leader, which may be the member itself,
-// has stopped or been replaced.
+// followsStaleLeader reports whether a quiescent member still believes in a leader that has stopped or been replaced.
+// That includes a deposed leader that believes it still leads.
 func (m *member) followsStaleLeader() bool {
 	return m.up() && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
 }
 
-// idle reports whether the member has no timer that would soon detect the loss of its leader or quorum.
+// idle reports whether the member has suspended its usual election or heartbeat timer, as in a quiescent group. Such a
+// member would not soon notice a lost leader or quorum on its own.
 func (m *member) idle() bool {
 	return m.Status.Asleep || m.Status.LeaderLive ||
 		m.machine.Deadline()-m.clock() > noticeTimeouts*m.c.swarm.Election
@@ -160,8 +161,8 @@ func (s *site) able() []*Cluster {
 	})
 }
 
-// await runs the simulation until the callback, which describes a group's problem, returns "" for every group. If that
-// takes more than the given number of election timeouts, it reports a violation of the named invariant.
+// await runs the simulation until wrong(g), which describes any problem of group g, returns "" for all groups. After
+// the given number of election timeouts, it fails the run with the named invariant.
 func (s *site) await(
 	invariant string, timeouts int, groups []*Cluster, wrong func(*Cluster) string,
 ) {
@@ -211,17 +212,19 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// staysAwake returns the reason why group g is not yet quiescent, or "" if it is. Every healthy member must report
-// Status.Asleep, and must have been silent for two election timeouts. It must also have no timer set, except during an
-// outage. A group is exempt if one of its hosts does not support quiescence.
+// staysAwake returns the reason why group g is not yet quiescent, or "" if it is. In a quiescent group, every healthy
+// member reports Status.Asleep and has sent nothing for two election timeouts. Unless an outage is injected, the
+// members' timers must be off too.
+//
+// It returns "" if one of the group's hosts does not support quiescence.
 func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
-	// A member on a host without quiescence may have missed its own removal. It keeps requesting votes, so the other
-	// members must be allowed to send replies.
+	// Don't require silence if a removed member still believes that it is a voter, and its host does not support
+	// quiescence. That member keeps requesting votes, and the group keeps replying.
 	asked := slices.ContainsFunc(g.members, func(m *member) bool {
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
@@ -237,7 +240,8 @@ func (s *site) staysAwake(g *Cluster) string {
 		}) {
 			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
 		}
-		// A leader that does not have the highest priority must keep a timer, to retry the leadership transfer.
+		// A quiescent member must have no timer set. The exception is a leader that must still retry transferring
+		// leadership to a voter of higher priority.
 		yields := m == g.leader() && !g.bestLeads()
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())
@@ -316,8 +320,8 @@ func (s *site) compares(g *Cluster) {
 	s.settle()
 }
 
-// unanswered returns a description of the first client operation in g that has no answer yet, or "" if there is none.
-// Operations at removed members count too: such a member must answer once it has lost its leader.
+// unanswered describes the first client operation in g that has no answer yet, or returns "" if there is none. Even a
+// member that was removed from the group must answer, with an error if necessary.
 func unanswered(g *Cluster) string {
 	for _, o := range g.ops {
 		if o.Fate == checkers.Open {

@@ -64,8 +64,8 @@ func (h *host) unstick() {
 	h.armTurn()
 }
 
-// loseData loses the host's whole volume, or removes one member's data from the running host. The affected members
-// restart empty, and don't bootstrap a group.
+// loseData erases the data of all members on the host, or only that of m, provided that their groups can survive the
+// loss. The affected members restart empty, and don't bootstrap a new group.
 func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 	switch {
 	case h.shard == nil || h.paused:
@@ -84,7 +84,7 @@ func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 // needed reports whether the group can't do without the member's data.
 func (m *member) needed() bool { return !m.c.survivesLossOf(m) }
 
-// remove does what Host.Remove does, and creates the member again later.
+// remove stops the member and deletes its data, like node.Host.Remove. The member restarts empty after the given delay.
 func (m *member) remove(restart time.Duration) {
 	m.host.s.count("a member is removed")
 	m.stop(restart)
@@ -105,8 +105,8 @@ type outage struct {
 	begin func(m *member)
 	// local is set if the outage affects only the member, not its host.
 	local bool
-	// latent is set if an idle group can't detect the outage, as with a hung disk. The simulator then sends each group
-	// a write, and does not require the groups to become quiescent.
+	// latent is set if the outage shows only under load, as with a hung disk. The simulator then sends writes at once,
+	// rather than waiting for the idle groups to notice the outage.
 	latent bool
 }
 
@@ -144,8 +144,8 @@ var (
 	}
 )
 
-// injectOutage lets an outage hit a member of the group, usually its leader. The groups that can work without the
-// member must do so, and must take it back afterwards.
+// injectOutage injects fault o on a member of g, usually the leader. It checks that every group that still has a quorum
+// keeps serving clients. It then repairs the fault, and checks that all members catch up.
 func (s *site) injectOutage(o outage, g *Cluster) {
 	m, group := g.leader(), g.group()
 	if u := s.draw.Unit(); s.draw.Chance(0.3) {

@@ -13,8 +13,8 @@ const staysInformed = "I99 a resting leader stays informed"
 // informedWithin is the number of election timeouts within which a leader must learn a follower's applied index.
 const informedWithin = 3
 
-// drawPause returns a random pause between two writes. At this low write rate the leader postpones its heartbeats, but
-// the group is rarely idle for long enough to stop them altogether.
+// drawPause returns a random pause between two writes, of up to one election timeout. That load is light enough for the
+// leader to send heartbeats less often, but rarely lets the group become quiescent.
 func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
 
 // trickle makes a group write one command at a time, for as long as its clients run.

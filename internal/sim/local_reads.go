@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// mode is how a client reads, as the options of node.Read say. The zero value asks the leader.
+// mode selects how a read is served: by leader lease, with bounded staleness or, for the zero value, by read index. It
+// mirrors the options of node.Read.
 type mode struct {
 	lease    bool
 	maxStale time.Duration
@@ -55,9 +56,9 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	return o
 }
 
-// readLocally serves a read from the member's own state if its lease or the staleness limit allows that, and otherwise
-// asks the leader. The last three arguments are the virtual time, the monotonic clock and the wall clock, all sampled
-// when the read began.
+// readLocally serves a read from the member's own state if its lease or the read's staleness limit allows that, and
+// otherwise asks the leader. The three times are those at which the read began, on the simulator's clock, the member's
+// monotonic clock and its wall clock.
 func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Time) {
 	n := &m.c.report.Leases
 	i, ok := m.machine.Readable.Lease(now, wall)
@@ -111,16 +112,16 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 }
 
-// atMost returns the longest real time that may have passed while the member's clock advanced by d. That includes an
-// undetected suspension of the machine. A member detects suspensions by comparing its wall clock with its monotonic
-// clock, so it can miss one of up to twice the tolerance of that comparison.
+// atMost returns the most real time that may have passed while the member's monotonic clock advanced by d. It allows
+// for the clock's drift, and for a machine suspension that was too short to detect. Such a suspension lasts at most
+// twice Readable.Tolerance.
 func (m *member) atMost(d time.Duration) time.Duration {
 	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }
 
-// reader runs f as an application goroutine would, outside the member's event loop. If the process is paused, f runs
-// when it resumes, possibly before the event loop does. f then sees the lease from before the pause, although the
-// clocks have advanced.
+// reader runs the read f outside the member's event loop, as an application goroutine would. If the process is paused,
+// f runs when it resumes, possibly before the event loop does. That tests whether a read notices on its own that the
+// lease has expired.
 func (m *member) reader(f func()) {
 	if m.paused {
 		m.readers = append(m.readers, f)
@@ -129,8 +130,8 @@ func (m *member) reader(f func()) {
 	f()
 }
 
-// readAwake runs the reads that were issued while the member was paused. It also starts a new read, to test that a
-// member that resumes does not use an expired lease.
+// readAwake is called when a paused member resumes. It runs the reads that were waiting, and one extra read, to test
+// that the member does not use a lease that expired during the pause.
 func (m *member) readAwake() {
 	came := m.readers
 	m.readers = nil

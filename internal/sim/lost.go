@@ -60,9 +60,9 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved wipes or stops the removed members that still store the group's life ID, the random ID that tells groups
-// of the same name apart. docs/ASSUMPTIONS.md requires operators to do that after a downgrade to a release without life
-// IDs.
+// emptyRemoved wipes or stops the removed members after a downgrade, as docs/ASSUMPTIONS.md requires of operators. A
+// downgrade can erase the group's random ID, and the next upgrade assigns a new one. A removed member that kept the old
+// ID would then seem to belong to another group.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
 	if l == nil || c.history.Members().Life != 0 {
@@ -98,7 +98,8 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 		return false
 	}
 	for _, x := range c.members {
-		// Also check the voters of each requested membership change, because the change may take effect soon.
+		// The target voters of each pending membership change must also have a majority without m, because the change
+		// may take effect soon.
 		for _, voters := range x.Asked() {
 			if h.Excuse(checkers.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
@@ -108,8 +109,8 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 	return c.areQuorum(func(x *member) bool { return x != m && x.undamaged() })
 }
 
-// isNew reports whether the group has yet to commit its first leader's entry, which records the IDs of the voters' data
-// directories. Until then the group can't detect a lost disk.
+// isNew reports whether the group has not yet committed an entry from any leader. Such a group can't detect a wiped
+// disk, because it is the first leader that records the IDs of the voters' disks.
 func (c *Cluster) isNew() bool {
 	return c.history.Excuse(checkers.EarlyLoss, c.history.Commit() < 2)
 }
@@ -118,8 +119,8 @@ func (m *member) undamaged() bool {
 	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
-// majorityKeepsDirectories reports whether a majority of the voters still has the data directory that the leader last
-// saw them use. The last argument is a member that is about to lose its data, and does not count.
+// majorityKeepsDirectories reports whether a majority of the given voters would have intact data if the member in the
+// last argument lost its disk. A voter is not intact if its disk was replaced without the leader noticing.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
 	return checkers.Majority(voters, func(id raft.PeerID) bool {
@@ -133,8 +134,8 @@ func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	})
 }
 
-// allVotersListed reports whether the leader's configuration is committed, and records the current data directory of
-// every remaining voter. If so, all voters that lost their data have caught up and can vote again.
+// allVotersListed reports whether all voters that lost their disks have caught up and can vote again. That is so once
+// the leader's configuration is committed, and has the ID of each surviving voter's current data directory.
 func (c *Cluster) allVotersListed() bool {
 	l := c.leader()
 	if l == nil || l.Status.Configuration.Index > l.Status.Committed {

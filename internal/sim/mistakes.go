@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
 )
 
-// mistakes runs the phase of the simulation in which an operator makes mistakes, such as wiping disks, on a new group.
-// Virtual time restarts at 0, so that the phase behaves the same when it is run alone.
+// mistakes runs the simulation phase that tests operator mistakes, such as wiping disks. It uses a new Raft group and
+// resets virtual time to 0, so that it can be replayed on its own.
 func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
 
 // operate runs a scenario of package mistakes, which creates its own Raft group. The scenario starts at virtual time 0,
@@ -28,8 +28,9 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	c.now += before
 }
 
-// runsOldRelease reports whether a member that starts now speaks protocol revision 0. In one seed of eight, all
-// members begin in revision 0, and each restart after the bootstrap may upgrade or downgrade a member.
+// runsOldRelease reports whether the member should start with the oldest version of the wire protocol. One run in eight
+// mixes versions: the group bootstraps with the oldest one, and each later restart picks the old or the current version
+// at random.
 func (m *member) runsOldRelease() bool {
 	c := m.c
 	if !c.mixesReleases() {
@@ -42,8 +43,8 @@ func (c *Cluster) mixesReleases() bool {
 	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
 }
 
-// labels returns the labels with which the member starts. In one run of eight they differ at each restart. The leader
-// records labels in configuration entries, so this tests such entries amid all other traffic.
+// labels returns the key-value labels with which the member starts. In one run of eight they change at each restart.
+// That makes the leader append extra configuration entries, because configurations store the members' labels.
 func (m *member) labels() map[string]string {
 	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil

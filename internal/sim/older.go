@@ -31,20 +31,23 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 	c.history.PutBack(m.Member, older.content)
 }
 
-// forgetful describes a member whose data directory was rolled back to an older copy. Only the leader that received its
-// lost acknowledgements can detect the rollback. So the simulator lets the member talk only to that leader, in that
-// term, until the member has learned of the rollback. See the known limits in
-// docs/internals/decisions/0010-incarnations.md.
+// forgetful describes a member whose data directory was rolled back to an older copy, so that it lacks entries that it
+// has acknowledged.
+//
+// Only the leader that got those acknowledgements can detect the rollback; see
+// docs/internals/decisions/0010-incarnations.md. Until that leader has told the member, the simulator drops the
+// member's messages with other peers or in other terms.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term
-	// newest is the data directory as it was before the older copy replaced it.
+	// newest is a copy of the member's data directory from just before the simulator rolled it back. It allows undoing
+	// the rollback.
 	newest *olderCopy
 }
 
-// putBackLater copies a member's data directory, and later rolls the member back to that copy. It skips the rollback
-// unless a leader can detect it, because the member has acknowledged entries that the copy lacks. It also skips members
-// with corrupted snapshots, because the simulator does not track corruption in copies.
+// putBackLater copies a member's data directory, and later rolls the member back to that copy. It does so only if the
+// member has meanwhile acknowledged more entries, so that the leader can detect the rollback. It skips members with
+// corrupted snapshots, because the simulator does not track corruption in copies.
 func (c *Cluster) putBackLater(m *member, e *episode) {
 	if !m.up() || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
@@ -64,8 +67,9 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	})
 }
 
-// remembersMoreOf reports whether leader m would detect and survive a rollback of the given member to an older log. The
-// member's match index must be beyond the end of that log, and m must have a quorum without the member.
+// remembersMoreOf reports whether leader m could handle a follower's log being replaced by the given older copy. To
+// detect the loss, m needs a match index beyond the end of that copy. To keep working, m needs a quorum without the
+// follower.
 func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 	conf := &m.Status.Configuration
 	return checkers.Listed(conf, of.ID) == older.Hard.Incarnation &&
@@ -94,8 +98,8 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	return !c.history.Excuse(checkers.UnnoticedRollback, !notices)
 }
 
-// endForgetting undoes the rollback of a member's data directory to an older copy, unless the member has already
-// learned of that rollback.
+// endForgetting ends the fault in which a member runs on an older copy of its data directory. If the member has not yet
+// learned that it lost entries, endForgetting gives it its up-to-date directory back.
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil

@@ -46,8 +46,8 @@ func (m *member) deliver(msg raft.Message) {
 		return
 	}
 	from := m.c.member(msg.From)
-	// Drop a forged message that the receiver is not expected to withstand. The sender has checked that too, but the
-	// receiver's state may have changed since.
+	// Drop a forged message if it is an attack that the library is documented not to prevent. That depends on the
+	// receiver's state, which may have changed since the message was sent.
 	if from.hostile != nil && !from.hostile.mayForge(&msg) {
 		return
 	}
@@ -58,14 +58,14 @@ func (m *member) deliver(msg raft.Message) {
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	if from.hostile != nil {
-		// Process a forged message at once. mayForge allowed it only for the member's current state, which could change
-		// while the message is queued.
+		// Process the simulated attacker's message at once. If it were queued, the member could meanwhile enter a state
+		// in which the library does not promise to resist the attack.
 		m.feed()
 	}
 	m.arrived()
 }
 
-// sendTranslated gives a message to the translator after a delay.
+// sendTranslated sends msg after a delay, in the wire protocol of another Raft library.
 func (m *member) sendTranslated(msg raft.Message, addr string, delay time.Duration) {
 	m.after(delay, func() { m.translator.Send(addr, &msg) })
 }

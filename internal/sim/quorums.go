@@ -30,15 +30,15 @@ func (c *Cluster) areQuorum(left func(*member) bool) bool {
 
 func (c *Cluster) strict() bool { return c.swarm.Limits.StrictMembership }
 
-// isQuorum reports whether the members that satisfy the predicate form a quorum of configuration k. If k is joint, they
-// must also be a quorum of the configuration that follows it.
+// isQuorum reports whether the members that satisfy the predicate form a quorum of configuration k. A joint
+// configuration needs majorities of both the old and the new voters.
 func (c *Cluster) isQuorum(k *raft.Configuration, left func(*member) bool) bool {
 	counts := func(id raft.PeerID) bool { return c.counts(k, id, left) }
 	return checkers.Quorum(k, counts) && checkers.Majority(k.Voters, counts)
 }
 
-// counts reports whether a voter satisfies the predicate, and still has the data directory that configuration k records
-// for it.
+// counts reports whether a voter satisfies the predicate and can count toward a quorum of k. A voter can't count if it
+// is permanently stopped, or has lost the data that it had when k was created.
 func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*member) bool) bool {
 	m := c.member(id)
 	return left(m) && !m.gone && (c.forgetful == nil || m != c.forgetful.m) &&

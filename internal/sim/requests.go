@@ -20,7 +20,8 @@ import (
 // stops.
 type admin struct {
 	m *member // nil while the member is down
-	// ids[n-1] is the checkers' ID for the admin request that the member has numbered n.
+	// ids maps the member's own numbering of admin requests to the cluster-wide IDs that the invariant checkers use.
+	// Request n has the ID ids[n-1].
 	ids []uint64
 	// calls holds the users' calls that have not returned yet.
 	calls []*call
@@ -46,8 +47,8 @@ func (c *Cluster) anyWithLeader(u float64) *member {
 	return c.members[first]
 }
 
-// callIDs is how many request IDs are reserved for each admin call of a user, which may send several requests. Dividing
-// a request ID by callIDs gives the call's number.
+// callIDs is the size of the range of request IDs that each admin call may use for its attempts. Call n uses the IDs
+// from n*callIDs on.
 const callIDs = 1 << 20
 
 // userCalls simulates a user who calls ChangePeers or TransferLeadership on the member. The patience argument is the
@@ -142,7 +143,8 @@ func (x *call) send(a decide.AdminAttempt) {
 	there, back := c.links[m.Index*n+to.Index], c.links[to.Index*n+m.Index]
 	there.send(a.Bytes, fetches, func(request []byte) {
 		if arrived || !c.firing {
-			// Drop duplicates, and delayed requests that arrive after the faults have ended.
+			// Deliver the admin request at most once, as a real connection would, and only while random faults are
+			// still being injected.
 			return
 		}
 		arrived = true
@@ -223,8 +225,8 @@ func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) 
 	a.give(decide.AdminInput{Request: r, Caller: replier{a.m, reply}})
 }
 
-// give makes the member process an admin request at once. If the request were queued, the state against which the
-// simulator has validated it could change.
+// give makes the member process an admin request at once. The caller has checked that the group can survive the
+// request, and that could change while the request waits in a queue.
 func (a *admin) give(in decide.AdminInput) {
 	a.m.in.Admin = append(a.m.in.Admin, in)
 	a.m.feed()
@@ -259,8 +261,8 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
-// rawID is a flag bit in the ID of an admin request that the simulator submits directly, without an AdminClient. The
-// other bits are the checkers' ID for the request.
+// rawID is set in the ID of an admin request that the simulator submits directly to a member, rather than through a
+// simulated client. The remaining bits hold checkers.Request.ID.
 const rawID = 1 << 63
 
 // askRaw queues an admin request directly at the member, to test requests that an AdminClient would never send. The
@@ -280,8 +282,8 @@ type nobody struct{}
 // AdminReplied implements member.AdminCaller.
 func (nobody) AdminReplied(decide.AdminReply) {}
 
-// accepted records an admin request for the checkers just before the member passes it to the Raft core. It replaces the
-// request's number with the checkers' ID, so that they can match the core's result to the request.
+// accepted is called just before the member passes an admin request to the Raft core. It registers the request with the
+// invariant checkers. It sets t.Number to the ID that they assign, so that the core's result will carry that ID.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
@@ -291,8 +293,8 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 		return t
 	}
 	if t.Withdrawn != nil {
-		// Count the withdrawal of the request as a separate input, because it can happen while the member handles any
-		// other input.
+		// Count the request's cancellation as an extra input to the member. It can happen along with any other input,
+		// and some checks are valid only if the member has handled exactly one.
 		m.inputs++
 		t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
 		m.note("withdraw", t.Number)
@@ -311,8 +313,8 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	return t
 }
 
-// decided passes the results of membership changes and leadership transfers to the checkers. The results carry the
-// checkers' request IDs, so it then converts those back to the member's own request numbers.
+// decided checks the results of membership changes and leadership transfers. It then replaces each result's ID, which
+// the simulator assigned, with the request number that the member expects.
 func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
 	for i := range changes {
 		a.m.onChanged(&changes[i])
@@ -324,5 +326,6 @@ func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []cor
 	}
 }
 
-// number converts the checkers' ID for an admin request to the member's own number for it.
+// number converts an admin request's cluster-wide ID, which the simulator assigned, to the member's own sequence number
+// for that request.
 func (a *admin) number(id uint64) uint64 { return uint64(slices.Index(a.ids, id) + 1) }

@@ -48,8 +48,8 @@ type chunk struct {
 // maxChunks is the size, in log entries, of the largest backup that the simulator restores.
 const maxChunks = 60
 
-// maxAhead limits how far beyond the member's applied index the simulator sets a backup's last index, when it imitates
-// a backup from a group with a longer log.
+// maxAhead is the most entries by which a backup may be ahead of the member that restores it. Such a backup simulates
+// one taken from another group with a longer log.
 const maxAhead = 256
 
 // restoreOld takes a backup now, and has some member restore it later.
@@ -133,8 +133,8 @@ func (r *restore) begin(m *member) {
 	r.send()
 }
 
-// try test-loads a backup before it is restored on all members. It returns nil unless m is the member that started the
-// restore.
+// try checks that the state machine can load a backup, before that backup is sent to all members. Only the member that
+// started the restore does this check. On other members try returns nil.
 func (m *member) try(t apply.Trial) *apply.Verdict {
 	for _, r := range m.c.restores {
 		if r.m != m || r.life != m.Life || r.machine.TrialID() != t.ID {
@@ -253,7 +253,7 @@ func (r *restore) end(announce bool) {
 
 var errCrashed = errors.New("the member that sends the backup has stopped")
 
-// abandon aborts a restore for the whole group.
+// abandon proposes a log entry that makes all members abort the backup restore with the given ID.
 func (m *member) abandon(id uint64) {
 	m.c.report.Snapshots.Abandoned++
 	m.proposeChunk(&message.RestoreChunk{ID: id, Abandon: true}, &chunk{})

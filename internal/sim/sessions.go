@@ -25,7 +25,8 @@ type sessionClient struct {
 	numbers decide.Numbers
 }
 
-// sessionCommand is one command of a sessionClient, or the beginning or end of a session.
+// sessionCommand tracks one request of a client session across its retries. The request is a command, or opens or
+// closes the session.
 type sessionCommand struct {
 	v       *sessionClient
 	entry   message.Session
@@ -85,7 +86,8 @@ func (v *sessionClient) send(x *sessionCommand) {
 	m.propose([]*op{o}, []core.Proposal{{Data: data, Kind: raft.EntrySession}})
 }
 
-// answered passes an answer to the checkers, even if the client no longer waits for it.
+// answered checks and counts the result of attempt o to execute the session command x, even if that attempt has timed
+// out.
 func (x *sessionCommand) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)

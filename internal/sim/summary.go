@@ -25,7 +25,7 @@ func (c *Cluster) finish(r *record.Report) {
 	}
 }
 
-// summary describes all members in a line each. Failures to converge show it.
+// summary returns one line of status for each member, for use in failure messages.
 func (c *Cluster) summary() string {
 	var b strings.Builder
 	for _, m := range c.members {

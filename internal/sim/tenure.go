@@ -7,7 +7,8 @@ func (m *member) findWork() {
 	works, when := m.leaseDraw.Chance(l.Work), m.leaseDraw.Wait(2*m.c.swarm.Election)
 	if works {
 		m.after(when, func() {
-			// Check l.Work again, because the simulator may have turned off leader-only work during the delay.
+			// Request the leader-only task, unless the simulator has disabled such tasks during the delay by setting
+			// l.Work to 0.
 			m.levels.WantsTenure = l.Work > 0
 			m.tellWorking(false)
 		})
@@ -19,8 +20,8 @@ func (m *member) tellWorking(now bool) {
 	m.arrived()
 }
 
-// mayWork reports whether the member may run leader-only work now: it has announced exclusive leadership in m.tenure,
-// and its lease is still valid on its own clocks.
+// mayWork reports whether the application may run a leader-only task now, as with node.WhileLeading. The member must
+// have reported that it is the exclusive leader, and its lease must still be valid.
 func (m *member) mayWork() bool { return m.tenure.Term != 0 && m.HoldsLease() }
 
 // beginTenure starts the leader-only work if it is allowed, like node.WhileLeading.
@@ -38,8 +39,8 @@ func (m *member) beginTenure() {
 	m.after(0, func() { m.tellWorking(true) })
 }
 
-// endTenure cancels the member's leader-only work if its lease has ended. The simulated work takes a short random time
-// to stop. A paused member cancels late, so the checkers treat the work as ended as soon as the lease expires.
+// endTenure cancels the application's leader-only task if the member's lease has ended. The simulated task takes a
+// short random time to stop.
 func (m *member) endTenure() {
 	if !m.Tenure || m.mayWork() {
 		return

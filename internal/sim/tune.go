@@ -73,7 +73,8 @@ func (m *member) retune(t tuning) {
 		return
 	}
 	set := func() {
-		// The faults may have ended while this call waited for a paused member. In that case use the initial settings.
+		// If the member was paused, this closure may run after fault injection has ended. In that case restore the
+		// initial settings instead of applying t.
 		if !m.c.firing {
 			t = m.c.firstTuning()
 		}

@@ -5,14 +5,15 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// User adds a user's state machine and commands to a run. Every member runs that state machine next to the registers.
-// Each client command then writes to its key as usual, and also carries one of the user's commands.
+// User lets a caller test its own state machine in the simulator. Every member runs that state machine alongside the
+// simulator's built-in key-value store. Each client write carries a command for both.
 type User struct {
 	// Machine returns an empty state machine. It is called whenever a member starts.
 	Machine func(member int) fsm.StateMachine
 	// Command returns the next command.
 	Command func() []byte
-	// Bytes is the size of the largest command that the simulated members must accept. Larger commands may be refused.
+	// Bytes is the expected maximum size of a command from the Command function. The simulator raises the members' size
+	// limits to fit it.
 	Bytes int
 }
 
