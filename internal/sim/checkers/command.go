@@ -13,7 +13,7 @@ const CommandHead = 9
 // number.
 const ForgedSerial = 1 << 60
 
-// Command encodes a write to a key. The written value is the serial, and the command is padded to size.
+// Command encodes a command that sets key to the given serial number. The result is padded to size bytes.
 func Command(serial uint64, key, size int) []byte {
 	b := make([]byte, max(size, CommandHead))
 	binary.LittleEndian.PutUint64(b, serial)

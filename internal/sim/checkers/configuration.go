@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// nobody is the configuration of a log that has none.
+// nobody is the empty configuration. It is returned for a log that has no configuration entry.
 var nobody = &raft.Configuration{}
 
 // inForce returns the newest configuration in the log up to i, committed or not (§6). The result is
@@ -69,9 +69,8 @@ func Overlap(a, b *raft.Configuration) bool {
 	return true
 }
 
-// incarnationIn returns a member's incarnation (data directory ID) in configuration c, which is one of the two
-// configurations a and b that are being compared. If c predates the first leader, it records no incarnations, and the
-// value comes from the other configuration.
+// incarnationIn returns the ID of a member's data directory according to configuration c, which must be a or b. A
+// bootstrap configuration records no such IDs. If c is one, the ID comes from the other configuration of the pair.
 func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
@@ -86,7 +85,7 @@ func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation
 	return raft.Incarnation{ID: id, Number: Listed(a, id)}
 }
 
-// settled returns the configuration that follows a joint configuration.
+// settled returns C_new if c is the joint configuration C_old,new. Otherwise it returns c.
 func settled(c *raft.Configuration) *raft.Configuration {
 	if !c.Joint() {
 		return c
@@ -122,7 +121,8 @@ func (h *History) configurations(s *step) {
 			"m%d: %v and the next configuration %v have disjoint quorums", s.m.Index, before, next)
 		h.jointFirst(s, before, next)
 		h.incarnations(s.m, before, next)
-		// Only a change of the members needs a request. A leader updates the rest of a configuration on its own.
+		// If the members have changed, check that a caller requested it. A leader may change a configuration's other
+		// fields without a request.
 		if !next.SameMembers(before) {
 			h.askedFor(s, before, next)
 		}

@@ -20,7 +20,7 @@ type Member struct {
 	Current Shadow
 	// Durable is the member's term, vote and log after the last write that is known to be on disk.
 	Durable Shadow
-	// Status is the member's status after its last observed step.
+	// Status is the member's status as of the last call of [History.Observe].
 	Status core.Status
 
 	// Witness is set if the member was started as a witness on its current data directory.
@@ -35,10 +35,11 @@ type Member struct {
 	startedAs uint64
 	// proposed is the size of the commands that were proposed in this step.
 	proposed int64
-	// mostPending is an upper bound on the bytes of commands that were pending between the member's last two outputs.
+	// mostPending is an upper bound on the total size of the member's pending commands during its last event loop
+	// iteration.
 	mostPending int64
-	// ShortOfRoom is set if the simulator has limited the log's free disk space at any time since the member's previous
-	// output.
+	// ShortOfRoom is set if the simulator has limited the log's free disk space at any time since the member was last
+	// checked.
 	ShortOfRoom bool
 	// replies holds the member's last replies to forwarded commands.
 	replies []*message.ProposeReply
@@ -50,22 +51,23 @@ type Member struct {
 	ballot    ballots
 	proved    proof
 	heartbeat heartbeat
-	// newestSnapshot is the index of the newest snapshot on disk, and snapshots holds the last entry of each
-	// snapshot.
+	// newestSnapshot is the log index of the member's newest durable snapshot. The snapshots field lists the index and
+	// term of each durable snapshot.
 	newestSnapshot raft.Index
 	snapshots      []raft.LogID
 
 	// removed lists the peers that the member has removed as leader.
 	removed []removedPeer
-	// blockingLife equals the Life field (the restart counter) if, since the member last started, an electable voter
-	// with a less up-to-date log has asked it for a pre-vote. The member may be blocking that voter's election.
+	// blockingLife marks a member that may be blocking an election, because its log is more up to date than that of an
+	// electable pre-vote candidate. The mark is a copy of the restart counter, Life, so it expires when the member
+	// restarts.
 	blockingLife uint64
 	// grantedAt is when the member last got a pre-vote from a voter whose priority allows that voter to lead.
 	grantedAt time.Duration
 	// openRequests holds the unanswered admin requests since the member's start.
 	openRequests []*Request
-	// transferStates has one element for each leadership transfer request since the member's previous output. The
-	// element is the member's state just before that request.
+	// transferStates records the member's transfer target and last log index just before each leadership transfer
+	// request. It is cleared each time the member is checked.
 	transferStates []transferState
 
 	// LongestTimeout is the longest election timeout that Tune has set since the member's start.
@@ -76,8 +78,8 @@ type Member struct {
 	Suspended time.Duration
 	// HoldsLease reports whether the member has a valid leader lease now, according to its own clocks.
 	HoldsLease func() bool
-	// Tenure is set while the member runs leader-only work, as with node.WhileLeading. The checkers treat the work as
-	// ended once the member's lease has expired, even if Tenure is still set.
+	// Tenure is set while the application runs a leader-only task on this member, as with node.WhileLeading. The
+	// checkers ignore it once the member's leader lease has expired.
 	Tenure bool
 
 	// former has one element for each time that the member lost its data directory: a copy of this Member from just
@@ -100,8 +102,8 @@ type History struct {
 	Outcomes  [Fates]int
 	Excused   [Excuses]bool
 
-	// ReadsAtOnce counts the follower reads for which the leader needed no extra heartbeat replies, because the
-	// follower's read index request itself completed the quorum.
+	// ReadsAtOnce counts the follower reads for which the leader reached its read quorum only by counting the
+	// follower's own request as a heartbeat reply.
 	ReadsAtOnce int
 
 	// The simulator, not the checkers, sets Now, Results, Databases and Witnesses.
@@ -110,9 +112,11 @@ type History struct {
 	Databases bool // some state machines persist their own state
 	Witnesses bool // some machines are witnesses
 
-	// absent lists the machines that some committed configuration lacks.
+	// absent lists the machines that have been outside the group at some time. Only they may report that they were
+	// removed.
 	absent []raft.PeerID
-	// forgetful identifies the data directories that have lost log entries which their member may have acknowledged.
+	// forgetful lists the data directories that have lost possibly acknowledged log entries, for example by being
+	// replaced with an older copy.
 	forgetful []raft.Incarnation
 	requests  []*Request // indexed by ID - 1
 	calls     []*Call    // indexed by number - 1
@@ -195,7 +199,7 @@ type commitment struct {
 	leaderTerm raft.Term
 	// effect is the index at which a session command took effect, or 0 if it did not.
 	effect raft.Index
-	// inSession is set if the command's session had not expired.
+	// inSession is set if the entry belongs to a client session that was still open when the entry was committed.
 	inSession bool
 	// latest is the latest timestamp of this entry and all entries before it.
 	latest time.Time
@@ -211,7 +215,7 @@ type step struct {
 	singleInput bool
 	before      core.Status
 	after       core.Status
-	// config is the configuration that the member used before it handled this step's inputs.
+	// config is the member's configuration before it handled the inputs that are being checked.
 	config *raft.Configuration
 }
 
@@ -298,9 +302,9 @@ func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Ended runs the checkers for the end of a run. The members of the final configuration, except permanently lost ones,
-// must be running and have had time to converge. The last three arguments hold, for each member, the log as read back
-// from its store, its applied index, and the hash of its state machine.
+// Ended runs the checks for the end of a run. group lists the surviving members of the final configuration, which must
+// be running and have had time to converge. For member group[i], back[i] is the log read back from its store,
+// applied[i] is its applied index, and state[i] is the hash of its state machine.
 func (h *History) Ended(group []*Member, back []Shadow, applied []raft.Index, state []uint64) {
 	h.noLostWrite(group)
 	h.replicasAgree(group, back, applied, state)

@@ -5,12 +5,10 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 )
 
-// electionSafety is I1, Election Safety (§5.2): at most one leader can be elected in a given term.
+// electionSafety checks invariant I1, Election Safety (§5.2): at most one leader can be elected in a given term. Even
+// the same member must not be elected twice in a term, for example after a restart.
 //
-// The first member seen to lead a term is recorded as its leader. No other member may lead that
-// term after it, nor the same member once more: not after a restart, nor after it has stepped down.
-//
-// The record also keeps the leader's log as it grows. Other checkers compare against that log.
+// It also records each term's leader and that leader's log, for use by other checkers.
 func (h *History) electionSafety(s *step) {
 	if s.after.Role != core.Leader {
 		h.ledBriefly(s)
@@ -32,8 +30,8 @@ func (h *History) electionSafety(s *step) {
 	}
 }
 
-// ledBriefly records the member as a term's leader if it won that term and stepped down again between two outputs. Its
-// status never shows it as leader, but its first heartbeats are still sent, so other members may follow it.
+// ledBriefly records a leader that was elected and stepped down within one event loop iteration. Such a member's status
+// never shows it as leader. But its first heartbeats are still sent, so other members may follow it.
 func (h *History) ledBriefly(s *step) {
 	for i := range s.out.Messages {
 		msg := &s.out.Messages[i]
@@ -43,7 +41,8 @@ func (h *History) ledBriefly(s *step) {
 		h.Check(h.won(s.m, msg.Term, s.config), "I1 election safety",
 			"m%d sends heartbeats in term %d, which it has not won", s.m.Index, msg.Term)
 		l := &leadership{m: s.m, life: s.m.Life}
-		// Leave out entries of later terms, which the member may already have received from its successor.
+		// Record the log that the member had as leader. Skip entries of later terms, which it received after stepping
+		// down.
 		for _, x := range s.m.Current.log {
 			if x.term <= msg.Term {
 				l.chains = append(l.chains, x.chain)

@@ -5,12 +5,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// votesOnce is I2 (§5.2): each server will vote for at most one candidate in a given term. Figure 2
-// adds that the vote is on stable storage before it is announced.
+// votesOnce checks invariant I2 (§5.2, Figure 2): a server votes for at most one candidate per term, even across
+// crashes, and stores its vote on disk before sending it. Sending RequestVote counts as voting for oneself.
 //
-// A vote is announced by a granting reply, or by a request for votes: a candidate votes for itself. Both messages are
-// compared with all votes that the member ever announced, across crashes, and with what its disk holds at this moment.
-// The log that a candidate claims to have must be on its disk, too, because voters decide by that claim.
+// The last log entry that a candidate reports must also be on its disk, because voters base their decision on that
+// entry.
 func (h *History) votesOnce(m *Member, msg *raft.Message) {
 	candidate := raft.PeerID("")
 	switch b := msg.Body.(type) {

@@ -1,10 +1,7 @@
 package checkers
 
-// monotonicTerm is I3 (§5.1): a server's current term increases monotonically. And the vote of a
-// term is given once: it changes from none to a candidate, and never again.
-//
-// Both are read from what the member's disk holds after each durable write and after each recovery,
-// so a crash can't hide a step back.
+// monotonicTerm checks invariant I3 (§5.1): a server's current term never decreases, and a vote never changes within
+// its term. It checks the values on disk, after each durable write and after each restart.
 func (h *History) monotonicTerm(m *Member) {
 	was, is := m.ballot.hard, m.Durable.Hard
 	h.Check(is.Term >= was.Term, "I3 monotonic term", "m%d: the durable term goes back from %d to %d",

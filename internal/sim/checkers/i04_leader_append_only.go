@@ -1,11 +1,9 @@
 package checkers
 
-// leaderAppendOnly is I4, Leader Append-Only (§5.3): a leader never overwrites or deletes entries
-// in its log; it only appends new entries.
+// leaderAppendOnly checks invariant I4, Leader Append-Only (§5.3): a leader never overwrites or deletes entries in its
+// log; it only appends new entries.
 //
-// Entries change only by the writes that a member asks for, and all of those pass here. A write of
-// a leader may neither truncate nor reset. A write of any member must continue its log without a
-// gap.
+// It inspects every log write that a member requests, and also checks that no write leaves a gap in the log.
 func (h *History) leaderAppendOnly(s *step) {
 	w := &s.out.Write
 	if s.leads() {

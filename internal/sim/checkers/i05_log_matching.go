@@ -6,13 +6,10 @@ import (
 )
 
 // logMatching checks invariant I5, Log Matching (§5.3): if two logs contain an entry with the same index and term, then
-// the logs are identical in all entries up through the given index.
+// the logs are identical up to that entry. It compares hashes of the logs. Only a leader may create a new entry.
 //
-// For each appended entry it hashes the log up to that entry. All members must have the same hash for the same index
-// and term. The first member to append the entry must be the leader of its term.
-//
-// It also checks that the term, vote and last index in the member's status match the member's writes, because the other
-// checkers reconstruct the log from those writes.
+// The checkers rebuild each member's log from its disk writes. So logMatching also checks that those writes agree with
+// the term, vote and last index that the member reports.
 func (h *History) logMatching(s *step) {
 	for i := range s.out.Write.Entries {
 		e := &s.out.Write.Entries[i]

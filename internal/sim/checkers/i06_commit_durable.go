@@ -2,16 +2,13 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// commitDurable is I6 (§5.3): a log entry is committed once the leader that created the entry has
-// replicated it on a majority of the servers. Thesis §10.2.1 adds that the leader's own disk need
-// not be among them.
+// commitDurable checks invariant I6 (§5.3): when a leader commits index i, a quorum must have the leader's log up to i
+// on disk. The quorum need not include the leader (thesis §10.2.1). The checker inspects the simulated disks, rather
+// than trusting acknowledgements.
 //
-// When a leader moves its commit index, the disks of a quorum must hold its log up to there at that
-// very moment. The quorum is counted from the disks, not from what the leader was told.
-//
-// If the leader has appended a new configuration in the same step, a quorum of either the old or the new configuration
-// is enough. If only the new one has a quorum, the old configuration's own entry must be committed, or durable on an
-// old quorum.
+// If the leader has just appended a new configuration, a quorum of the previous configuration is enough. A quorum of
+// the new configuration is enough only if the previous configuration entry is committed, or stored by a quorum of its
+// own voters.
 func (h *History) commitDurable(s *step, i raft.Index, term raft.Term) {
 	onQuorum := func(c *raft.Configuration, i raft.Index) bool {
 		chain := s.m.Current.chain(i)

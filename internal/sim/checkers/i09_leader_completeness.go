@@ -2,13 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// leaderCompleteness is I9, Leader Completeness (§5.4.3): if a log entry is committed in a given
-// term, then that entry will be present in the logs of the leaders for all higher-numbered terms.
+// leaderCompleteness checks invariant I9, Leader Completeness (§5.4.3): a newly elected leader has every entry that was
+// committed in an earlier term.
 //
-// Each committed entry is recorded with the term of the leader that committed it. When a member
-// becomes leader, its log is compared with the last entry that was committed in an earlier term.
-// Entries committed in later terms may be missing: a late vote can still elect a leader of an old
-// term, which can then commit nothing.
+// The leader may lack entries that were committed in later terms. That happens if a delayed vote elects it after the
+// group has moved on, and is harmless because such a leader can't commit anything.
 func (h *History) leaderCompleteness(s *step) {
 	if !s.becomesLeader() {
 		return

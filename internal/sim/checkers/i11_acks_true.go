@@ -39,9 +39,11 @@ func (h *History) acksTrue(m *Member, msg *raft.Message) {
 	}
 }
 
-// ackTrue checks one acknowledged index. The member's term must be durable too. Otherwise a crash could return the
-// member to an earlier term, whose leader could truncate the acknowledged entries. The member must also have voted in
-// this term, or it could help to elect a second leader.
+// ackTrue checks m's acknowledgement of index match to leader l. The leader's entries up to that index must be on m's
+// disk.
+//
+// The term must be on disk too, or after a crash an older leader could truncate those entries. And m must have used up
+// its vote for the term, so that it can't help to elect a second leader.
 func (h *History) ackTrue(m *Member, l *leadership, match raft.Index, term raft.Term) {
 	h.Check(l != nil && h.durableChain(m, match) == l.chain(match) && l.chain(match) != 0,
 		"I11 acks tell the truth",

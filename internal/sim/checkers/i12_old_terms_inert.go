@@ -7,13 +7,11 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 )
 
-// oldTermInert is I12 (§5.1): if a server receives a request with a stale term number, it rejects
-// the request.
+// oldTermInert checks invariant I12 (§5.1): a message with a stale term must not change the receiver's state. It
+// compares the member's status before and after the message, provided that the member handled no other input in
+// between.
 //
-// The member may reply, but its state must stay as it was. The checker looks at steps whose only
-// input was such a message and compares the status before and after. Replies to pre-votes are
-// exempt: they carry the voter's term and name separately the term that they are about (thesis
-// §9.6).
+// Pre-vote replies are exempt, because a valid reply carries the voter's own term, which may be lower (thesis §9.6).
 func (h *History) oldTermInert(s *step) {
 	if !s.singleInput || len(s.received) != 1 || s.received[0].Term >= s.before.Term {
 		return
@@ -27,15 +25,15 @@ func (h *History) oldTermInert(s *step) {
 	}
 	a, b := &s.before, &s.after
 	if s.leads() && a.Configuration.Life == 0 && b.Configuration.Life != 0 {
-		// This change of state is allowed. Even a stale message tells the leader its sender's protocol version. The
-		// leader may have been waiting for that to give the group its random ID, Configuration.Life.
+		// Allow a stale message to make the leader assign the group's random ID, Configuration.Life. The leader first
+		// needs to know its peers' protocol versions, and even a stale message reports its sender's version.
 		return
 	}
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
 		a.Committed == b.Committed &&
 		s.out.Write.Seq == 0
-	// Compare only the peers that the member still tracks. It may just have dropped a removed peer after a timeout,
-	// which has nothing to do with the stale message.
+	// Check that no peer's match index has changed. Ignore peers that have disappeared from the status, because a
+	// leader forgets removed peers on a timer.
 	for i := range b.Peers {
 		same = same && slices.ContainsFunc(a.Peers, func(p core.PeerStatus) bool {
 			return p.ID == b.Peers[i].ID && p.Match == b.Peers[i].Match

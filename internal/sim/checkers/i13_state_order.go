@@ -16,8 +16,8 @@ func (h *History) stateOrder(s *step) {
 		"m%d: snapshot %d first %d applied %d committed %d durable %d last %d", s.m.Index, snap, a.First,
 		a.Applied, a.Committed, a.Durable, a.Last.Index)
 	log := s.m.Current.chain(a.Durable)
-	// Exempt a member that has lost its state to a damaged snapshot. It still reports that snapshot's entries as
-	// durable; see internal/core/damaged_snapshot.go.
+	// The entries that the member reports as durable must be on its disk. A member with a damaged snapshot is exempt,
+	// because it still reports that snapshot's entries as durable; see internal/core/damaged_snapshot.go.
 	h.Check(a.LacksState || h.durableChain(s.m, a.Durable) == log ||
 		s.m.Durable.chain(a.Durable) == log, "I13 state order",
 		"m%d counts %d as durable, its disk does not hold that", s.m.Index, a.Durable)

@@ -7,12 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// effectiveConfiguration is I15 (§6): a server always uses the latest configuration in its log,
-// regardless of whether the entry is committed.
+// effectiveConfiguration checks invariant I15 (§6): a server always uses the latest configuration in its log, whether
+// or not that entry is committed.
 //
-// The checker reads that configuration from its own copy of the log, after each step: so it holds after a truncation
-// and a restart, too. Where the log has none, the configuration of the snapshot counts. A member that has lost that
-// snapshot, and so its configuration, must report the loss and must not count votes.
+// If the log has no configuration entry, the snapshot's configuration applies. If that snapshot is damaged, the member
+// must report that it has lost its configuration, and must remain a follower or learner.
 func (h *History) effectiveConfiguration(s *step) {
 	is, want := &s.after.Configuration, s.m.Configuration()
 	if s.after.ConfigurationLost {

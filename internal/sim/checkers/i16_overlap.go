@@ -2,12 +2,10 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// overlaps is I16 (§6): there must be no point during the transition where it is possible for two
-// leaders to be elected for the same term. So any two quorums that may decide share a member.
+// overlaps checks invariant I16 (§6): a membership change never allows two disjoint quorums to make decisions.
 //
-// Whenever a quorum elects a leader or commits an entry, its configuration is compared with the newest configuration
-// committed up to that term. The quorums of the two configurations must all overlap, so that no decision misses an
-// earlier decision.
+// It is called when m wins an election or commits an entry using configuration c. Every quorum of c must intersect
+// every quorum of the newest configuration that was committed in or before the given term.
 func (h *History) overlaps(m *Member, c *raft.Configuration, term raft.Term, what string) {
 	i := h.Commit()
 	for i > 0 && h.committed[i-1].leaderTerm > term {

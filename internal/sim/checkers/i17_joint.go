@@ -7,12 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// jointFirst is the first part of I17, joint consensus (§6): the cluster first switches to a
-// transitional configuration, which combines both the old and new configurations.
-//
-// Each configuration that a leader appends is compared with the one before it. The voters may
-// change only by a joint configuration, which must list exactly the old voters. A joint
-// configuration may only be followed by the one that it leads to.
+// jointFirst checks that a leader changes the voters only by joint consensus (invariant I17, §6). The leader must go
+// from C_old to C_old,new, and from there to exactly C_new.
 func (h *History) jointFirst(s *step, before, next *raft.Configuration) {
 	const name = "I17 joint rules"
 	switch {
@@ -28,11 +24,9 @@ func (h *History) jointFirst(s *step, before, next *raft.Configuration) {
 	}
 }
 
-// elected is the second part of I17: elections require separate majorities from both the old and the new
-// configuration.
-//
-// The checker counts the votes that were announced, not those that the new leader says it has got.
-// Learners have no vote.
+// elected checks that a new leader has the votes of a quorum. In a joint configuration it needs majorities of both the
+// old and the new voters (invariant I17). The checker counts the votes that voters really sent, rather than trusting
+// the leader's tally.
 func (h *History) elected(s *step) {
 	if !s.becomesLeader() {
 		return
@@ -46,7 +40,7 @@ func (h *History) elected(s *step) {
 	h.overlaps(s.m, c, term, "is elected")
 }
 
-// won reports whether a quorum of c has announced its votes for a member.
+// won reports whether a quorum of configuration c has voted for m in the given term.
 func (h *History) won(m *Member, term raft.Term, c *raft.Configuration) bool {
 	return Quorum(c, func(id raft.PeerID) bool {
 		return h.counts(c, id, func(v *Member) bool { return v.ballot.announced[term] == m.ID || v == m })

@@ -9,18 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// nonMembers checks invariant I18 (§6, thesis §4.2): servers that are not in the current configuration do not disrupt
-// the cluster.
+// nonMembers checks invariant I18 (§6, thesis §4.2): servers outside the current configuration do not disrupt the
+// cluster.
 //
-// A member may campaign only if it is an electable voter in its latest configuration. Until it knows that a
-// configuration is committed, the previous configuration also qualifies it.
+// A member may campaign only if it is a voter in its latest configuration. While that configuration is uncommitted,
+// being a voter in the previous one is enough.
 //
-// Witnesses and voters with the priority NeverLeader are not electable. They may only ask electable voters for
-// pre-votes. But they may campaign if nobody else seems able to win: after rejecting an electable candidate whose log
-// is behind, or shortly after getting an electable voter's pre-vote.
+// Witnesses and voters with the priority NeverLeader may request pre-votes from normal voters, but may become
+// candidates only as a last resort; see History.needed.
 //
-// A leader may replicate only to members, to peers that are being added, and, for two election timeouts, to removed
-// peers.
+// A leader may replicate only to members, to peers that are being added, and to peers that were removed within the last
+// two election timeouts.
 func (h *History) nonMembers(s *step) {
 	const name = "I18 non-members"
 	electable := func(c *raft.Configuration) bool {
@@ -36,8 +35,8 @@ func (h *History) nonMembers(s *step) {
 		mayCampaign = electable(now)
 	}
 	campaigns := s.after.Role == core.Candidate || s.after.Role == core.PreCandidate
-	// Check only members whose role has just changed. An existing candidate may learn from a snapshot that it is no
-	// longer a voter, which is not a violation.
+	// Check a candidate only when it starts to campaign. It is no violation if the candidate later learns from a
+	// snapshot that it is no longer a voter.
 	campaigns = campaigns && s.before.Role != s.after.Role
 	h.Check(mayCampaign || !campaigns, name, "m%d becomes %v, and is not electable by %v", s.m.Index,
 		s.after.Role, s.config)
@@ -46,8 +45,8 @@ func (h *History) nonMembers(s *step) {
 		msg := &s.out.Messages[i]
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			// Allow pre-vote requests that claim an empty log. A voter whose vote does not count, as after a disk loss,
-			// sends them to prompt a normally unelectable member to lead temporarily.
+			// Allow a pre-vote request that claims an empty log, because it is not a real campaign. A voter that has
+			// lost its disk sends such requests to ask a member that normally never leads to take over temporarily.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
 			newest := s.m.Configuration()
@@ -73,8 +72,9 @@ type removedPeer struct {
 	expired bool
 }
 
-// noteNeeded records the messages that allow a normally unelectable member, such as a witness, to campaign. Both kinds
-// come from an electable voter: a pre-vote request with a less up-to-date log, and a granted pre-vote.
+// noteNeeded records evidence that a member that normally never leads, such as a witness, is needed as leader. The
+// evidence is a message from an electable voter: either a granted pre-vote, or a pre-vote request showing that the
+// voter's log is behind the member's.
 func (h *History) noteNeeded(s *step) {
 	for _, msg := range s.received {
 		if !mayLead(s.config, msg.From) {
@@ -93,9 +93,11 @@ func (h *History) noteNeeded(s *step) {
 	}
 }
 
-// needed reports whether a normally unelectable member may campaign, because its log blocks an electable voter, or
-// because such a voter has recently granted it a pre-vote. The checker accepts a grant for 15 election timeouts,
-// because an overloaded process may use it for up to 11, and its clock may be slow.
+// needed reports whether m may campaign even if it normally never leads, as with a witness. It may if it had to reject
+// an electable candidate whose log was behind, or if an electable voter has recently granted it a pre-vote.
+//
+// An overloaded member may act on a pre-vote up to 11 election timeouts late. The checker allows 15, in case the
+// member's clock is slow.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
 		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)
@@ -127,8 +129,8 @@ func (s *step) mayWrite(to raft.PeerID) bool {
 	}) || slices.Contains(s.m.requestedVoters(), to)
 }
 
-// requestedVoters returns the voters of all changes that the member was asked for and has not
-// answered.
+// requestedVoters returns the IDs of all peers that would be voters after any of the member's pending membership
+// changes.
 func (m *Member) requestedVoters() (ids []raft.PeerID) {
 	for _, r := range m.openRequests {
 		for _, p := range r.Target.Voters {
@@ -151,9 +153,9 @@ func (s *step) noteRemoved() {
 	}
 }
 
-// expireRemoved marks the removed peers that the leader must no longer contact. The grace period begins when the
-// removal is known to be committed. It restarts with each later change, because a leader drops no removed peer while
-// a change is pending.
+// expireRemoved marks the removed peers that the leader must stop contacting. A peer expires two election timeouts
+// after its removal commits. Each later membership change restarts that period, because a leader keeps contacting
+// removed peers while any change is uncommitted.
 func (h *History) expireRemoved(s *step) {
 	if !s.leads() {
 		s.m.removed = nil

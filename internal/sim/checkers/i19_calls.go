@@ -37,8 +37,8 @@ func (h *History) Returned(c *Call, conf *raft.Configuration, to raft.PeerID, er
 	}
 }
 
-// madeOnce is the part of I19 about repetition: a change that a user asked for once is made once, however often leaders
-// were asked for it. Repeating the change is not harmless, because other callers may have undone it in between.
+// madeOnce checks that a user's membership change takes effect only once, even if it is retried at several leaders
+// (invariant I19). Applying it again could undo a change that another user made in between.
 func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration) {
 	a := appended{index: next.Index, chain: s.m.Current.chain(next.Index), sole: true}
 	wanted := false
@@ -46,8 +46,8 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 		wanted = wanted || r.call == nil || !slices.ContainsFunc(r.call.changes, h.isCommitted)
 		a.sole = a.sole && r.call == waiting[0].call
 	}
-	// Exempt a leader that was deposed without knowing it, for example while paused. It may repeat a change, but its
-	// entries are never committed.
+	// Allow a deposed leader that has not stepped down yet to append a membership change a second time. Its entries
+	// will never be committed.
 	deposed := h.Commit() > 0 && h.committed[h.Commit()-1].leaderTerm > s.after.Term
 	h.Check(wanted || deposed || len(waiting) == 0, "I19 changes are made once",
 		"m%d appends %v for a call that was already carried out", s.m.Index, next)
@@ -79,8 +79,8 @@ type Call struct {
 type appended struct {
 	index raft.Index
 	chain uint64
-	// sole is set if the leader appended this configuration for a single user request, rather than for several that
-	// wanted the same members.
+	// sole is set if only one user's call was waiting for this configuration entry. Calls that request the same members
+	// can share an entry.
 	sole bool
 }
 
@@ -90,8 +90,8 @@ func (h *History) Call(c *Call, now *core.Status) {
 	c.Number, c.Term = uint64(len(h.calls)), now.Term
 }
 
-// Accepted records that a leader has accepted a user's membership change or leadership transfer c, as request r. If
-// another member forwarded it, that member must be a voter in the leader's configuration (invariant I18).
+// Accepted links the user's admin call c to r, the request that a leader has accepted for it. If another member
+// forwarded the call, that member must be a voter in the leader's configuration (invariant I18).
 func (h *History) Accepted(r *Request, c *Call, from raft.PeerID, now *core.Status) {
 	h.Check(from == "" || now.Configuration.IsVoter(from), "I18 non-members",
 		"m%d accepts a request of %s, which has no vote in %v", r.Member.Index, from, &now.Configuration)
@@ -103,8 +103,8 @@ func (h *History) isCommitted(a appended) bool {
 	return a.index <= h.Commit() && h.committed[a.index-1].chain == a.chain
 }
 
-// nothingDone checks that a membership change which was reported to its user as refused was not committed. It ignores
-// configurations that other callers also requested.
+// nothingDone checks that membership change c was not committed if its caller was told that it had no effect. The
+// change may still be committed if another caller requested it too.
 func (h *History) nothingDone(c *Call) {
 	for _, a := range c.changes {
 		h.Check(!c.refused || !a.sole || !h.isCommitted(a), "I19 answers tell the truth",

@@ -32,8 +32,8 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 		}
 	}
 	if len(waiting) == 0 {
-		// All matching requests are answered in the same output that appends the configuration. Treat them as still
-		// waiting.
+		// The leader has appended the configuration and answered all requests for it in one event loop iteration.
+		// Assume that it appended first, while the requests were still waiting.
 		waiting = all
 	}
 	for _, r := range waiting {
@@ -65,7 +65,7 @@ type Request struct {
 	Err      error
 	// appended is set once a configuration was appended for the request.
 	appended bool
-	// call is the user's call, or nil if the simulator asked the member directly.
+	// call is the user's API call that caused this request. It is nil if the simulator submitted the request directly.
 	call *Call
 }
 
@@ -99,14 +99,14 @@ func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	return r
 }
 
-// Founded records the group's initial configuration, which is entry 1 of m's log. Otherwise the checkers would reject
-// that entry, because no leader appended it and no caller requested it.
+// Founded registers entry 1 of m's log as the bootstrap configuration. That exempts the entry from the checks that a
+// leader appended it and that a caller requested it.
 func (h *History) Founded(m *Member) {
 	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
 	h.targets = append(h.targets, m.OnDisk().Clone())
 }
 
-// Asked returns the voters that each unanswered request to the member wants the group to have.
+// Asked returns the target list of voters for each of the member's pending membership changes.
 func (m *Member) Asked() (targets [][]raft.Peer) {
 	for _, r := range m.openRequests {
 		if !r.Transfer && !r.Answered && r.Life == m.Life && len(r.Target.Voters) > 0 {
@@ -116,14 +116,14 @@ func (m *Member) Asked() (targets [][]raft.Peer) {
 	return targets
 }
 
-// wanted reports whether somebody asked for the configuration.
+// wanted reports whether a bootstrap, membership change or forced recovery has requested the members of c.
 func (h *History) wanted(c *raft.Configuration) bool {
 	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
 }
 
-// checkIfIndex checks that a conditional membership change is made only if the members have not changed since index
-// r.IfIndex. A new leader may append the same configuration again, which is allowed. A change that was later reverted
-// is not allowed, because its callers were told that it took effect.
+// checkIfIndex checks the precondition of a compare-and-swap membership change: every configuration since log index
+// r.IfIndex must have had the same members. Comparing only the latest one would miss a change that was made and then
+// reverted.
 func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
@@ -150,9 +150,8 @@ func (h *History) answer(m *Member, id uint64, transfer bool) *Request {
 	return r
 }
 
-// Changed checks a member's answer to a membership change (invariant I19). After a success, the requested configuration
-// must be committed. After an error, the member must have appended nothing for the change, unless it reports the
-// outcome as unknown.
+// Changed checks the reported result of a membership change (invariant I19). Success means that the requested
+// configuration is committed. An error means that m has not appended that configuration, unless ch.Unknown is set.
 func (h *History) Changed(m *Member, ch *core.Changed) *Request {
 	const name = "I19 answers tell the truth"
 	r := h.answer(m, ch.ID, false)
@@ -224,9 +223,9 @@ func (h *History) handsOver(s *step) {
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
-	// Between two outputs, a leader may cancel a transfer, append commands, and accept a new transfer request for the
-	// same voter. That would look like appending during a single transfer, so check each interval between requests
-	// separately.
+	// Check that the leader appended no command during a leadership transfer. One event loop iteration may cancel a
+	// transfer, append commands, and start another transfer to the same voter. That is legal, so check each interval
+	// between transfer requests separately.
 	from, rest := transferStateOf(&s.before), append(s.m.transferStates, transferStateOf(&s.after))
 	s.m.transferStates = nil
 	for _, until := range rest {

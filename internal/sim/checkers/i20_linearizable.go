@@ -2,11 +2,10 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// Read checks the result of a read for linearizability (invariant I20, §8). The read must not return an older value
-// than any operation on the same key that finished before the read began. The tests of package sim also check whole
-// histories with the Porcupine linearizability checker.
+// Read checks that a read is linearizable (invariant I20, §8). Its value must be at least as new as any value that a
+// completed operation had read or written when the read began. Restoring a backup counts as a write to all keys.
 //
-// Restoring a backup counts as a write to all keys, at the last log entry that carries the backup's data.
+// The tests of package sim also check whole histories with the Porcupine linearizability checker.
 func (h *History) Read(o *Op, got Cell, applied raft.Index) {
 	value, written := got.Serial, got.Index
 	o.Value = value

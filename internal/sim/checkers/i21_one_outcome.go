@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Answered is the first part of I21 (§8): the core answers each proposal and each read exactly once, before the
-// member restarts.
+// Answered checks that the Raft core answers a proposal or read only once (invariant I21, §8). The answer must come
+// from the member that received the operation, with no restart in between.
 func (h *History) Answered(m *Member, o *Op) {
 	h.Check(o.Member == m && o.Life == m.Life && o.Fate == Open, "I21 one outcome",
 		"m%d answers operation %d a second time, or in the name of another member", m.Index, o.Serial)
@@ -22,15 +22,16 @@ func (h *History) Placed(o *Op, p *core.Placed) {
 		p.At)
 }
 
-// Settled is the second part of I21: a command that is reported as not appended is not committed.
+// Settled records the final outcome of o. It checks that a write reported as NotAppended has not been committed
+// (invariant I21).
 func (h *History) Settled(o *Op) {
 	h.Check(!o.Write || o.Fate != NotAppended || o.Logged == 0, "I21 one outcome",
 		"write %d is reported as not appended, and is committed at %d", o.Serial, o.Logged)
 	h.Outcomes[o.Fate]++
 }
 
-// loggedOnce is the third part of I21: a command is committed at most once, and never after it was reported as not
-// appended.
+// loggedOnce records that a command was committed at index i. It fails the run if the command was committed before, or
+// if its client got the outcome NotAppended (invariant I21).
 func (h *History) loggedOnce(serial uint64, i raft.Index) {
 	o := h.ops[serial-1]
 	h.Check(o.Logged == 0, "I21 one outcome", "write %d is committed at %d and again at %d", serial,

@@ -31,11 +31,9 @@ func (h *History) forwarded(msg *raft.Message) {
 	}
 }
 
-// refusedForAReason checks that a member refuses a command or read only with an error that is true (invariant I21). For
-// example, ErrBusy requires a full queue. The checker judges that from the member's status and the messages that it
-// received.
-//
-// A command's outcome may be reported as unknown only if the command may have reached the leader.
+// refusedForAReason checks that whenever a member rejects a command or read, the member's state justifies the error
+// (invariant I21). For example, ErrBusy requires a full queue. The member may report an unknown outcome only for a
+// command that may have reached the leader.
 func (h *History) refusedForAReason(s *step) {
 	replied := s.noteRefusals()
 	for i := range s.out.Placed {
@@ -61,17 +59,16 @@ func (h *History) refusedForAReason(s *step) {
 	}
 }
 
-// changesLeader reports whether the member's role, leader or term changed during s. It also returns true if the member
-// discarded an uncommitted group identity (Configuration.Life), because a member briefly forgets its leader when it
-// does so.
+// changesLeader reports whether the member's role, leader or term changed while it handled its latest inputs. A change
+// of the group's random ID, Configuration.Life, also counts, because it makes the member briefly forget its leader.
 func (s *step) changesLeader() bool {
 	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
 	return s.before.Situation != s.after.Situation || dropsLife
 }
 
-// lacksLeader reports whether the member may have been without a leader at any time during s. Comparing the status
-// before and after is not enough: a member forgets a leader that refuses a read, and a delayed message may at once make
-// it follow that leader again.
+// lacksLeader reports whether the member may have been without a leader while it handled its latest inputs. That
+// includes the case that the leader rejected a read. The member then forgets its leader, although the next message may
+// restore the leader before the status shows any change.
 func (s *step) lacksLeader() bool {
 	refusesRead := func(msg *raft.Message) bool {
 		b, ok := msg.Body.(*message.ReadIndexReply)
@@ -80,10 +77,12 @@ func (s *step) lacksLeader() bool {
 	return s.before.Leader == "" || s.changesLeader() || slices.ContainsFunc(s.received, refusesRead)
 }
 
-// mostPending returns an upper bound on the total size of the member's pending commands at any time during s.
+// mostPending returns an upper bound on the total size of the member's pending commands while it handled its latest
+// inputs.
 func (s *step) mostPending() int64 {
 	most := s.before.PendingBytes + s.m.proposed
-	for i := range s.out.Write.Entries { // a leader's entries may include forwarded commands
+	// On a leader, also count the new log entries, because s.m.proposed omits commands that followers forwarded.
+	for i := range s.out.Write.Entries {
 		if s.before.Role == core.Leader || s.after.Role == core.Leader {
 			most += int64(s.out.Write.Entries[i].FrameBytes())
 		}
@@ -119,7 +118,9 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
 	case errors.Is(err, raft.ErrTransferring):
 		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
-			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()) // a transfer began and ended within the step
+			// If the member handled several inputs, a leadership transfer may have begun and ended without showing in
+			// its status.
+			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader())
 	case errors.Is(err, raft.ErrTooLarge):
 		return o.Bytes > h.limits.MaxCommandBytes
 	case errors.Is(err, raft.ErrTermChanged):
@@ -135,9 +136,11 @@ func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// noteRefusals records the leader's reasons for refusing commands that the member forwarded. It reports whether the
-// member has just received a ProposeReply. The reasons are kept while any command is pending, because the member
-// handles an out-of-order reply only after the earlier replies have arrived.
+// noteRefusals records why the leader has rejected commands that this member forwarded. It reports whether the member
+// has just received a ProposeReply.
+//
+// The reasons are kept until no command is pending, because the member may buffer an out-of-order reply and report its
+// errors later.
 func (s *step) noteRefusals() (replied bool) {
 	if s.before.PendingBytes == 0 {
 		clear(s.m.refusals[:])
@@ -153,8 +156,8 @@ func (s *step) noteRefusals() (replied bool) {
 	return replied
 }
 
-// busyIsTrue checks that a leader which refuses forwarded commands as busy really is busy, or was busy when it first
-// sent that reply.
+// busyIsTrue checks that a leader rejects a forwarded command as RefusedBusy only if its queue of pending commands is
+// full. Retransmitted replies are not checked again.
 func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.ProposeReply)
 	if !ok || m.Status.Term != msg.Term || slices.Contains(m.replies, b) {

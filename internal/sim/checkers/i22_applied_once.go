@@ -2,11 +2,8 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// Applied is I22 (§5.3): if commitIndex > lastApplied: increment lastApplied, apply
-// log[lastApplied] to state machine.
-//
-// So each state machine applies every index once, in order and without a gap. Each entry is
-// compared with what was committed at its index, which completes the proof of I8.
+// Applied checks invariant I22 (§5.3): a state machine applies every index exactly once, in order. Each applied entry
+// must be the entry that was committed at its index.
 func (h *History) Applied(m *Member, before raft.Index, batch []raft.Entry) {
 	next := before + 1
 	for i := range batch {

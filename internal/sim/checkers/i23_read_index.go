@@ -2,11 +2,8 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// Served is I23 (§8, thesis §6.4): a read-only query is served only when the state machine has
-// advanced at least as far as the commit index when the query began.
-//
-// The checker demands more than clients can notice: the read index must cover everything that any
-// leader had committed when the read began, acknowledged or not.
+// Served checks the read index i that a read was given (invariant I23, §8, thesis §6.4). The index must cover every
+// entry that was committed when the read began, even entries that no client has seen yet.
 func (h *History) Served(o *Op, i raft.Index) {
 	name := "I23 read index"
 	if o.Stale {

@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// readQuorum checks that a leader without a lease hears from a quorum before it gives a follower a read index
-// (invariant I23, thesis §6.4). [History.Served] seldom detects a wrong quorum, because the read is stale only if a
-// second leader exists at that moment.
+// readQuorum checks that a leader without a lease confirms its leadership with a quorum before it gives a follower a
+// read index (invariant I23, thesis §6.4). Checking only the values read would seldom catch such a bug, because a stale
+// read also requires a second leader.
 //
-// A voter counts if it has answered a heartbeat sent after the request, and has the data directory that the
-// configuration records. The requesting follower also counts, unless it has lost entries that it had acknowledged.
+// A voter counts toward the quorum if it sent the read request, or answered a heartbeat sent after that request. A
+// voter that has lost its data does not count.
 func (h *History) readQuorum(s *step) {
 	for _, msg := range s.received {
 		b, ok := msg.Body.(*message.HeartbeatReply)
@@ -98,8 +98,9 @@ func (r *rounds) noteRequest(m *Member, id uint64) {
 func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	quorum := func(c *raft.Configuration, withAsker bool) bool {
 		return Quorum(c, func(id raft.PeerID) bool {
-			// A data directory's ID (its incarnation) changes when the member moves to another address. Either n or the
-			// configuration may have the newer ID, so compare in both directions.
+			// listed reports whether n is the data directory that c records for this voter. A member that moves gets a
+			// new directory ID, so that a copy left at its old address can't vote. Either n or c may have the newer ID,
+			// so compare both ways.
 			listed := func(n raft.Incarnation) bool {
 				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
 			}
@@ -122,8 +123,8 @@ func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	h.ReadsAtOnce++
 }
 
-// matchOf returns the leader's match index for a follower. It returns 0 if the leader knows that follower under another
-// incarnation (data directory ID).
+// matchOf returns the leader's match index for a follower. It returns 0 if that index was recorded for another data
+// directory of the follower, such as one that has since been wiped.
 func matchOf(leader *core.Status, of raft.Incarnation) raft.Index {
 	for i := range leader.Peers {
 		if p := &leader.Peers[i]; p.ID == of.ID && p.Incarnation == of.Number {

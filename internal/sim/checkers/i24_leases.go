@@ -1,10 +1,10 @@
 package checkers
 
 // leases checks invariant I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later term. A
-// paused member may learn late that it has won an earlier term, which is harmless.
+// leader of an earlier term is harmless.
 //
-// The checker tests for a lease as a reader would: it compares the member's last known lease with the member's own
-// clocks. So a lease can expire even while its member is paused or suspended.
+// Each lease is checked against its holder's own clocks, as it is for a lease read. So a lease can expire even while
+// its holder is paused.
 func (h *History) leases(s *step) {
 	const name = "I24 leases"
 	if s.becomesLeader() {

@@ -88,8 +88,8 @@ func (h *History) described(m *Member, meta raft.SnapshotMeta) {
 		meta.Configuration.Index, at)
 }
 
-// configurationAt returns the index of the newest committed configuration up to i. The first entry
-// is always one.
+// configurationAt returns the index of the last committed configuration entry at or before index i. Entry 1 is always a
+// configuration.
 func (h *History) configurationAt(i raft.Index) raft.Index {
 	for i > 1 && h.committed[i-1].configData == "" {
 		i--

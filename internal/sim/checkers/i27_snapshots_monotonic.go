@@ -6,11 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// snapshotsMonotonic is I27 (§7): once a server completes writing a snapshot, it may delete all log
-// entries up through the last included index. Not before, and not more.
-//
-// Each write that compacts or resets the log is compared with the snapshots that are durable on
-// that member. Installing a snapshot may replace neither a committed entry nor a newer state.
+// snapshotsMonotonic checks invariant I27 (§7): a member may compact or reset its log only up to a snapshot that is
+// durable on its disk. Installing a snapshot must not discard later committed entries, or move the state machine
+// backward.
 func (h *History) snapshotsMonotonic(s *step) {
 	const name = "I27 snapshots never go back"
 	a, b, w := &s.before, &s.after, &s.out.Write
@@ -30,7 +28,8 @@ func (h *History) snapshotsMonotonic(s *step) {
 	if r := s.out.Restore; r != nil {
 		h.Check(slices.Contains(s.m.snapshots, r.Last), name,
 			"m%d restores a snapshot at %v, which it does not have", s.m.Index, r.Last)
-		// The member may restore an older snapshot to replace a damaged one.
+		// Allow loading a snapshot at or below the commit index if it fills a gap between the member's state and its
+		// log. A damaged snapshot leaves such a gap.
 		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
 		h.Check(lacked || r.Last.Index > a.Committed &&
 			r.Configuration.Index >= h.configurationAt(a.Committed), name,
@@ -52,11 +51,11 @@ func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 	m.newestSnapshot = max(m.newestSnapshot, meta.Last.Index)
 }
 
-// SnapshotRecovered checks the snapshot from which a member restarts. It must be at least as new as any snapshot that
-// was durable, and there must be no gap between it and the log.
+// SnapshotRecovered checks the snapshot from which a member restarts. Unless a snapshot was damaged, it must be the
+// member's newest durable snapshot, and there must be no gap between it and the log.
 //
-// Neither rule applies if a snapshot was damaged. passedOver is the damaged snapshot that the member skipped. The
-// member is still allowed to reset its log to that snapshot's index.
+// passedOver is the damaged snapshot that the member skipped, if any. It is recorded because the member may still reset
+// its log to that snapshot's index.
 func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
 	i := meta.Last.Index
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",

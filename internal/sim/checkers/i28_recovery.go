@@ -5,12 +5,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// recoveryIsPrefix checks invariant I28, stable storage (§5): after a crash, a store has all durable writes and a
-// prefix of the writes that were in flight.
+// recoveryIsPrefix checks invariant I28, stable storage (§5): after a crash, a log store has all durable writes and a
+// prefix of the writes that were in flight. The checker tries each prefix on its own copy of the log, until one
+// matches.
 //
-// The checker replays the in-flight writes piece by piece on its copy of the durable log. At some point the copy must
-// equal the recovered log. Compacted entries may reappear, unless they were removed by resetting the whole log to a
-// snapshot.
+// A crash may undo a compaction. It must not undo a durable reset of the whole log to a snapshot.
 func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Write) {
 	could := m.Durable.Copy()
 	same := func() bool {
@@ -57,7 +56,8 @@ func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Wri
 		len(maybe))
 }
 
-// Shadow returns the checker's copy of a log that begins after base, which must be committed.
+// Shadow returns a model of a log that was compacted up to base and has no later entries yet. It fails the run unless
+// base is a committed entry.
 func (h *History) Shadow(m *Member, hard raft.HardState, base raft.LogID) Shadow {
 	s := Shadow{Hard: hard}
 	h.Check(base.Index <= h.Commit() &&

@@ -2,11 +2,8 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// replicasAgree is I30 (§2): since the state machines are deterministic, each computes the same
-// state.
-//
-// At the end of a run, when all members have caught up, their logs are equal to the last byte, in
-// memory and in the store, and so are the states.
+// replicasAgree checks invariant I30 (§2) at the end of a run, when all members have caught up: their logs and their
+// state machines must be identical.
 func (h *History) replicasAgree(
 	group []*Member, back []Shadow, applied []raft.Index, state []uint64,
 ) {

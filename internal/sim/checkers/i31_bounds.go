@@ -30,12 +30,12 @@ func (h *History) bounds(s *step) {
 	}
 }
 
-// Remembers is the part of I31 about a member's records of its peers. Every table is bounded by the number of
-// machines, however often they come and go, and whatever they send.
+// Remembers checks that a member's per-peer tables don't leak (invariant I31). Each table's size in z must stay within
+// a limit that depends on the number of machines, whatever those machines send.
 func (h *History) Remembers(m *Member, z core.Sizes) {
 	n := len(h.members)
-	// Up to two replication windows of messages may be waiting for the member's disk. The leader may send the second
-	// window if that disk hangs during a snapshot install.
+	// Allow twice the leader's limit of in-flight messages to wait for this member's disk. The leader can use up that
+	// limit a second time if the disk hangs during a snapshot install.
 	windows := 2 * h.limits.Replication.WindowMessages
 	for _, x := range []struct {
 		what     string
@@ -76,7 +76,7 @@ func (m *Member) bytesFrom(i raft.Index) (sum int) {
 	return sum
 }
 
-// Bytes returns the size of the entries that a compaction has left in the member's log.
+// Bytes returns the total size of the uncompacted entries in the member's durable log.
 func (h *History) Bytes(m *Member) (sum int) {
 	for _, x := range m.Durable.log[m.Durable.base:] {
 		sum += x.bytes

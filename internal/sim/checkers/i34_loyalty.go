@@ -20,8 +20,8 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	// Ignore a heartbeat in an older protocol version than its sender supports. It lacks the ID of the sender's group
-	// (the life ID), so it does not count as contact with the leader.
+	// Ignore a heartbeat for which the leader fell back to an older protocol version. Such a heartbeat omits the
+	// group's random ID, so it does not count as contact with the leader.
 	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked:
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
@@ -30,8 +30,8 @@ func (h *History) Hears(m *Member, msg *raft.Message) {
 	}
 }
 
-// HearsHost records a process-level heartbeat from the node.Host that runs m's leader. It counts as a heartbeat from
-// that leader.
+// HearsHost records that m's process has received a heartbeat from the process of m's leader. The checker treats it
+// like a Raft heartbeat from that leader.
 func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
 
 // Disconnected records that the member was told of a broken connection. The member may then support an election despite

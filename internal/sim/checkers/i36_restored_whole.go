@@ -7,12 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Staged checks that restoring a backup into a running group is atomic (invariant I36). A complete and valid backup
-// replaces the state on every member at the same log index, which is above the backup's own last index. Any other
-// backup changes no member's state.
+// Staged checks a member's state after it has applied a log entry that carries a chunk of a backup.
 //
-// A backup is replicated in chunks, as log entries. Staged is called after a member has applied such an entry, and
-// compares the member's state with the state that the committed log must produce.
+// Restoring a backup must be atomic (invariant I36). A complete, valid backup replaces the state at the same log index
+// on every member. That index must be higher than the index at which the backup was taken. An incomplete or invalid
+// backup must change nothing.
 func (h *History) Staged(m *Member, applied raft.Index, got *State) {
 	h.equivalent(m, applied, got)
 }
@@ -91,7 +90,8 @@ func (r *restores) before(i raft.Index) *Restored {
 	return nil
 }
 
-// staged processes a committed backup chunk. It is called in log order.
+// staged tracks the progress of a backup restore when entry i, a chunk of that backup, commits. After the last chunk of
+// a valid backup, it records that the state was replaced. It must be called in log order.
 func (h *History) staged(i raft.Index, head string) {
 	c, err := message.DecodeRestoreChunk([]byte(head))
 	h.Check(err == nil, "I36 restored whole", "entry %d: %v", i, err)
@@ -125,11 +125,11 @@ func (h *History) staged(i raft.Index, head string) {
 	}
 }
 
-// ChunkAcked checks the result of the log entry that carries a backup's final chunk. The result must be a success
-// exactly if the backup was restored. Later reads must then see the backup or a newer write.
+// ChunkAcked checks the result of proposing a backup's final chunk. Success must be reported if and only if the backup
+// was restored. Later reads must then see the backup or a newer write.
 //
-// The entry may be a retry. In that case the backup was restored at an earlier index, and another backup may have been
-// restored since.
+// If the chunk was a retry, the backup may have been restored at an earlier index, so ChunkAcked searches all earlier
+// restores.
 func (h *History) ChunkAcked(id uint64, at raft.Index, failed bool) {
 	if failed {
 		r := h.restores.before(at)

@@ -7,15 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// incarnations checks invariant I37: a voter that has lost its data directory, and so its votes and log, must not count
-// toward a quorum until it has caught up. An incarnation is the ID of a data directory. A voter counts only if the
-// configuration records its current incarnation. See docs/internals/decisions/0010-incarnations.md.
+// incarnations checks invariant I37: a voter that has lost its disk must not count toward a quorum until it has caught
+// up. To that end, each configuration records the ID of every voter's data directory, called an incarnation. See
+// docs/internals/decisions/0010-incarnations.md.
 //
-// The first leader records the incarnations of those who voted for it. Replacing an incarnation then takes two
-// configurations: one removes the old ID, and a later one adds the new ID. That way consecutive configurations always
-// share a quorum that has lost no data. The ID of a voter that still has its log must not be removed.
-//
-// A member that changes its address derives a new ID from its old one. The checker treats the two IDs as equal.
+// A leader must replace an ID in two steps, so that consecutive quorums still overlap: one configuration removes the
+// old ID, and a later one adds the new ID. The leader must not remove the ID of an intact directory. IDs for which
+// [Same] is true count as equal.
 func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	const name = "I37 incarnations"
 	for _, p := range next.Members() {
@@ -38,11 +36,11 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	}
 }
 
-// LostDisk records that a member has lost its data directory. The history keeps the member's earlier votes and
-// acknowledgements, because they still count while a configuration lists the lost directory's ID.
+// LostDisk records that a member has lost its data directory. The member's earlier votes and acknowledgements are kept,
+// because other members may still count them toward a quorum.
 func (h *History) LostDisk(m *Member) {
-	// In a group with members of another Raft library, all data directories have the same ID. So the new, empty
-	// directory looks like the old one with entries missing.
+	// In a group shared with another Raft library, data directories have no unique IDs, so a new directory can't be
+	// told from the old one. Record that the same directory has lost its entries.
 	if m.Durable.Hard.Incarnation == message.ForeignIncarnation {
 		h.forgets(m)
 	}
@@ -64,8 +62,8 @@ func (h *History) PutBack(m *Member, older Shadow) {
 // LostBefore reports whether the member's data directory was ever wiped, or replaced by an older copy.
 func (m *Member) LostBefore() bool { return len(m.former) > 0 }
 
-// Listed returns the incarnation (data directory ID) that c records for a voter, or 0 if there is none. A configuration
-// from before the first leader records no incarnations, and accepts votes from any data directory.
+// Listed returns the ID of a voter's data directory as recorded in configuration c, or 0 if there is none. A bootstrap
+// configuration records no such IDs.
 func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	at := slices.IndexFunc(c.Incarnations, func(n raft.Incarnation) bool { return n.ID == id })
 	if at < 0 {
@@ -74,8 +72,9 @@ func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	return c.Incarnations[at].Number
 }
 
-// Same reports whether two incarnations (data directory IDs) identify the same directory. They do if they are equal, or
-// if the first was derived from the second when the member changed its address.
+// Same reports whether two data directory IDs refer to the same data: they are equal, or the first is derived from the
+// second. A member derives a new ID when it changes its address, so that a copy of its disk at the old address can't
+// vote.
 func Same(now, earlier uint64) bool {
 	return now == earlier || now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1)
 }
@@ -89,8 +88,8 @@ func (h *History) withFormerDisks(id raft.PeerID) []*Member {
 	return append([]*Member{m}, m.former...)
 }
 
-// counts reports whether the member with the given ID satisfies the predicate. It tests the member's state on the data
-// directory that c records, even if the member has since lost that directory.
+// counts reports whether a member satisfies the predicate, for computing a quorum of c. If the member's disk has been
+// replaced, counts tests the state of the disk whose ID is recorded in c, which may be the old disk.
 func (h *History) counts(c *raft.Configuration, id raft.PeerID, has func(*Member) bool) bool {
 	return slices.ContainsFunc(h.withFormerDisks(id), func(m *Member) bool {
 		return (len(c.Incarnations) == 0 || Same(m.Durable.Hard.Incarnation, Listed(c, id))) && has(m)

@@ -40,7 +40,8 @@ func (h *History) forgot(id raft.PeerID, incarnation uint64) bool {
 	})
 }
 
-// leaves adds to h.absent every machine that is not a member of the committed configuration c.
+// leaves records which machines are outside the committed configuration c, and so may truthfully report that they were
+// removed.
 func (h *History) leaves(c *raft.Configuration) {
 	for _, m := range h.members {
 		if _, member := c.Peer(m.ID); !member && !slices.Contains(h.absent, m.ID) {

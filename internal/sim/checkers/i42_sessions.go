@@ -8,12 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sessionsOnce names invariant I42 (§8, thesis §6.3): if a server receives a command whose serial number has already
-// been executed, it responds immediately without re-executing the request.
+// sessionsOnce names invariant I42 (§8, thesis §6.3): a client session executes each command at most once. A retry must
+// leave the state unchanged, and return the original result. The only exception is a command whose effect was undone by
+// restoring a backup. A command that was reported as NotAppended must never execute.
 //
-// The checker builds its own simple session table from the committed log, so it knows which entries are duplicates. A
-// duplicate must not change the state, and must return the original command's result. A command may take effect again
-// only if a restored backup has undone it. It must never take effect after it was reported as not appended.
+// To recognize retries, the checker builds its own session table from the committed log.
 const sessionsOnce = "I42 sessions apply once"
 
 // MaxSessions and MaxAnswers limit the client sessions and cached results that a simulated member keeps. They are low,
@@ -23,7 +22,8 @@ const (
 	MaxAnswers  = 5
 )
 
-// SessionKey is the key of a command that writes to no register. Only the state's hash shows its effect.
+// SessionKey is the dummy key for commands sent in client sessions. Such a command changes the state machine's hash,
+// but no key's value.
 const SessionKey = 255
 
 // sessions lists the sessions that the group remembers, least recently used first.
@@ -52,8 +52,9 @@ func (s sessions) find(id raft.SessionID) int {
 	return slices.IndexFunc(s, func(k knownSession) bool { return k.id == id })
 }
 
-// take applies the session entry at index i. It returns the index at which the entry's command takes or took effect,
-// or 0 if it has none.
+// take updates the table of client sessions with c, the entry at index i. If c carries a command, take returns the
+// index at which the command executes: i, or an earlier index for a retry. It returns 0 if c has no command or the
+// command is rejected.
 func (s *sessions) take(c *message.Session, i raft.Index) raft.Index {
 	at := s.find(c.ID)
 	switch {
@@ -96,7 +97,8 @@ func (s sessions) answers() (n int) {
 	return n
 }
 
-// session applies a session entry to the state.
+// session applies log entry x, which belongs to a client session. It executes the entry's command only if the session
+// is open and the command is not a duplicate.
 func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 	if effect = s.sessions.take(x.session, i); effect == i {
 		e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
@@ -110,7 +112,7 @@ func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 type sessionCommands struct {
 	// now is the session table at the commit index.
 	now sessions
-	// effect holds the index at which each command last took effect.
+	// effect maps a command's serial number to the log index at which it was last executed.
 	effect map[uint64]raft.Index
 	// refused holds the commands that were reported as not appended.
 	refused map[uint64]bool
@@ -144,8 +146,8 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
-	// Modify the result, as a caller might, to test that retries don't get the modified value. Do that only for the
-	// original command on the leader: on a follower, a retry may already have received the same pointer.
+	// Modify the result, as a caller might, to test that a later retry does not see the modification. Skip that on
+	// followers and for retries, where another caller may already hold the same pointer.
 	if at == o.At && o.Member.Status.Role == core.Leader {
 		spoil(value)
 	}
@@ -160,8 +162,8 @@ func (h *History) ResultLost(o *Op, serial uint64) {
 		"the result of command %d at %d is lost", serial, o.At.Index)
 }
 
-// Replayed checks two facts that a member reports about the applied entry i to readers of its log: whether the entry
-// was applied as a command, and whether it replaced the state with a backup.
+// Replayed checks how a member describes entry i to applications that read its log. The two flags say whether the entry
+// executed a command, and whether it restored a backup. Both must match the committed history.
 func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 	x, r := &h.committed[i-1], h.restores.before(i)
 	h.Check(command == (x.serial != 0 || x.effect == i) && replaces == (r != nil && r.Index == i),
@@ -169,8 +171,8 @@ func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 		command, replaces)
 }
 
-// SessionExpired checks a command that failed because its session is said to have expired. The entry must have had no
-// effect. If the client is still waiting for the command, the session must really have expired.
+// SessionExpired checks a command that failed with a "session expired" error. The command's log entry must not have
+// been executed. If the client is still waiting for the result, its session must really have expired.
 func (h *History) SessionExpired(o *Op, waits bool) {
 	x := &h.committed[o.At.Index-1]
 	h.Check(x.effect == 0 && !(waits && x.inSession), sessionsOnce,

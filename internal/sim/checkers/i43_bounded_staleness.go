@@ -9,12 +9,11 @@ import (
 
 const staleness = "I43 bounded staleness"
 
-// MayBeStale marks o as a read with bounded staleness (invariant I43). Such a read need only see the entries that were
-// committed by the given time. The caller computes that time from the allowed staleness and the rate of the reader's
-// clock.
+// MayBeStale marks o as a read with bounded staleness (invariant I43). The read need only see the entries that were
+// committed by the given time, which [History.Read] and [History.Served] check later.
 //
-// MayBeStale only sets the bounds, which [History.Read] and [History.Served] check later. They are slightly stricter
-// than the API, which promises only acknowledged writes.
+// That is slightly stricter than the public API, which guarantees only that the read sees the writes acknowledged by
+// that time.
 func (h *History) MayBeStale(o *Op, since time.Duration) {
 	o.Stale, o.Floor = true, 0
 	o.Committed = raft.Index(sort.Search(len(h.committed), func(i int) bool {

@@ -2,11 +2,9 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// TenureBegins is called when a member starts leader-only work, as with node.WhileLeading. It checks that no other
-// member is still doing such work (invariant I44).
-//
-// A paused member can't stop its work, so the work counts as ended once that member's lease has expired on its own
-// clocks.
+// TenureBegins checks that when a member starts a leader-only task, as with node.WhileLeading, no other member is still
+// running one (invariant I44). It ignores members whose leader lease has expired, because a paused process can't cancel
+// its task in time.
 func (h *History) TenureBegins(by *Member) {
 	for _, m := range h.members {
 		h.Check(m == by || !m.Tenure || !m.holdsLease(), "I44 one tenure at a time",

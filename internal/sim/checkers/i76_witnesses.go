@@ -19,7 +19,6 @@ const (
 	KeepsOnlyLacking = "I79 a witness passes on what a voter lacks, and then discards it"
 )
 
-// witnesses runs the witness checkers on a step.
 func (h *History) witnesses(s *step) {
 	if !h.Witnesses {
 		return
@@ -31,12 +30,11 @@ func (h *History) witnesses(s *step) {
 	h.leadsBriefly(s)
 }
 
-// majoritiesRebuild checks invariant I76: any majority of the voters that has lost no data can rebuild every committed
-// entry.
+// majoritiesRebuild checks invariant I76: every majority of voters with intact disks can rebuild the committed state.
 //
-// A witness has no state machine, so it can't supply the entries that it has compacted away. Every majority with the
-// witness must therefore include a regular voter that has those entries, in its log or in a snapshot. In a joint
-// configuration the rule applies to the new voters, because the old voters can no longer decide alone.
+// A witness is a voter without a state machine, so its snapshots can't replace the entries that it compacts. Every
+// majority must therefore include a regular voter that has those entries, in its log or in a snapshot. In a joint
+// configuration, a majority of only the old voters is exempt, because it can't decide anything.
 func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	for _, w := range h.members {
 		if !w.Witness || !h.keptData(k, w) {
@@ -44,8 +42,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		}
 		base := w.Current.base
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
-			// The witness's log does not match its newest snapshot, so a restart would discard the log up to that
-			// snapshot.
+			// Treat the entries up to the witness's snapshot as already compacted. Its log does not match that
+			// snapshot, so a restart would discard them.
 			base = max(base, i)
 		}
 		cutOff := func(id raft.PeerID) bool {
@@ -60,8 +58,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	}
 }
 
-// keptData reports whether a voter still has the data directory that configuration k records for it, with every entry
-// that it has acknowledged.
+// keptData reports whether voter m has lost no data: its data directory has the ID that configuration k records, and
+// has lost no acknowledged entries.
 func (h *History) keptData(k *raft.Configuration, m *Member) bool {
 	incarnation := m.Durable.Hard.Incarnation
 	return incarnation != 0 && Same(incarnation, Listed(k, m.ID)) && !h.forgot(m.ID, incarnation)
@@ -125,8 +123,8 @@ func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }
 
-// StoredInEveryMajority returns the highest committed index such that every majority includes a non-witness voter with
-// that entry on disk. Voters that have lost data don't count.
+// StoredInEveryMajority returns the highest committed index that any majority could recover without a witness's log.
+// That is, every majority includes a regular voter that has the entry on disk and has lost no data.
 func (h *History) StoredInEveryMajority() raft.Index {
 	k, i := h.Members(), h.Commit()
 	has := func(id raft.PeerID) bool {
@@ -163,12 +161,14 @@ func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 // of 256 KiB, and can be off by that much at each end of the range.
 const sizeError = 2 * 256 << 10
 
-// reportsItsLog checks that a witness's heartbeat reply does not understate how many bytes of entries the witness must
-// retain (invariant I78). An entry need not be counted once every majority includes a non-witness voter that has stored
-// it.
+// reportsItsLog checks the log size that a witness reports in a heartbeat reply (invariant I78). The size must include
+// all entries that the witness can't discard yet. A witness may discard an entry once at least half of the voters are
+// non-witnesses that have stored it.
 func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.HeartbeatReply)
-	if !ok || !m.Witness || b.Round == 0 { // a reply with round 0 only reports the term
+	// Check only a witness's heartbeat replies. Skip those with Round 0, which only report a term and carry no log
+	// size.
+	if !ok || !m.Witness || b.Round == 0 {
 		return
 	}
 	keeps, k := 0, h.Members()
@@ -194,12 +194,13 @@ type witnessReport struct {
 	round uint64
 	at    time.Duration
 	full  bool
-	match raft.Index // the witness's match index, at most the commit index
+	// match is the witness's match index, capped at the leader's commit index.
+	match raft.Index
 }
 
 // stopsAtLimit checks that a leader accepts no command while a witness reports that its log is full (invariant I78).
-// The leader is exempt if the witness could discard its committed entries, because every majority includes a
-// non-witness voter that has them.
+// The exception is when enough regular voters have stored the witness's committed entries, so that the witness can
+// discard them to make room.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -213,8 +214,8 @@ func (h *History) stopsAtLimit(s *step) {
 	}
 	if !s.leads() || !s.appends(limited) || last != s.m.witnessReport || !last.full ||
 		last.term != s.after.Term || !k.IsVoter(last.from) || h.member(last.from).LostBefore() ||
-		// Skip the check if the leader may already consider the witness's report outdated. The factor of 0.8 allows for
-		// a fast clock on the leader.
+		// Skip the check if the witness's last heartbeat reply is so old that the leader may ignore it. The factor of
+		// 0.8 allows for a fast clock on the leader.
 		h.Now-last.at > h.limits.ElectionTimeout*8/10 {
 		return
 	}

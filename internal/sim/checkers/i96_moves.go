@@ -1,9 +1,8 @@
 package checkers
 
-// Kept checks that a log shared by several groups still has all of m's durable data (invariant I96). That must hold
-// even if the power fails while the log copies entries between segments.
-//
-// The second argument is m's part of the shared log, read while m has no write in flight.
+// Kept checks that a log store shared by several groups has lost none of m's durable data (invariant I96), even after a
+// power loss during garbage collection. The caller passes m's log as read from that store, while m has no write in
+// flight.
 func (h *History) Kept(m *Member, got Shadow) {
 	d := &m.Durable
 	h.Check(got.Same(d) && got.base >= d.reset && got.base <= d.base, "I96 a move loses nothing",

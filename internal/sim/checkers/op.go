@@ -20,8 +20,8 @@ const (
 	Fates       // the number of fates
 )
 
-// Op is one write or read of a client. Its serial is the id by which the core knows it, and the
-// value that a write writes.
+// Op is one write or read by a client. Its Serial field is a unique number, which serves as the request ID and, for a
+// write, as the value written.
 type Op struct {
 	Serial uint64
 	Member *Member
@@ -30,8 +30,8 @@ type Op struct {
 	Write bool
 	// Stale is set for a read that may return an old state; see MayBeStale.
 	Stale bool
-	// Chunk is set if the write is not a plain command: it carries either a piece of a backup or an entry of a client
-	// session.
+	// Chunk is set for writes other than plain commands: chunks of a backup and, despite the name, requests of client
+	// sessions.
 	Chunk      bool
 	Key        int
 	Bytes      int // size of a write's command
@@ -45,7 +45,7 @@ type Op struct {
 	// Committed is the commit index when the operation began. A read index must not be lower.
 	Committed raft.Index
 	Fate      Fate
-	// At is a write's entry. For a read, only At.Index is set, to the read index.
+	// At is the index and term of a write's log entry. For a read, At.Index is the read index.
 	At raft.LogID
 	// Value is a read's result.
 	Value uint64
@@ -58,7 +58,8 @@ type Op struct {
 	turn uint64
 }
 
-// Begin numbers an operation that a client begins now.
+// Begin records the start of a client operation. It assigns o.Serial, and notes the oldest state that a read may
+// return.
 func (h *History) Begin(o *Op) {
 	h.ops = append(h.ops, o)
 	o.Serial, o.Life = uint64(len(h.ops)), o.Member.Life

@@ -10,12 +10,12 @@ type reset struct {
 	kept raft.Index
 }
 
-// Reset records a forced recovery: member m has accepted ResetPeers. Committed entries that m lacks are dropped from
-// the history, and Reset checks that no remaining member has them.
+// Reset records that an operator has forced a new configuration on member m with ResetPeers. Committed entries that m
+// lacks are lost. Reset checks that no surviving voter has them, and drops them from the history, so that later checks
+// don't expect them.
 //
-// From then on the checkers accept that those entries are missing from logs and reads, even if they were acknowledged.
-// They also accept the new configuration, although no leader appended it and its quorums need not overlap the old ones.
-// All other checks still apply.
+// The forced configuration is exempt from two rules: that a leader must append it, and that its quorums must overlap
+// the previous ones.
 func (h *History) Reset(m *Member, target *raft.Configuration) {
 	kept := min(m.Current.Last(), h.Commit())
 	for kept > 0 && m.Current.chain(kept) != h.committed[kept-1].chain {
@@ -62,8 +62,7 @@ func (h *History) resets(m *Member, e *raft.Entry) bool {
 	return err == nil && conf.SameMembers(&h.reset.target)
 }
 
-// replaced reports whether a forced recovery (ResetPeers) imposed the given configuration, and the committed entry at
-// index i survived that recovery.
+// replaced reports whether ResetPeers forced the given configuration on the group at some point after log index i.
 func (h *History) replaced(i raft.Index, by *raft.Configuration) bool {
 	return h.reset != nil && i <= h.reset.kept && by.SameMembers(&h.reset.target)
 }

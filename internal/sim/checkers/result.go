@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// Results decides what the state machine returns for a command. The types vary because sessions store each type
-// differently, and a repeated command must get the same result.
+// Results generates the value that the simulated state machine returns for each command. It can use many Go types, to
+// test that client sessions cache each type correctly for retries.
 type Results struct {
 	// Varied makes different commands return results of different Go types. Otherwise each command returns its own
 	// serial number.
@@ -25,7 +25,7 @@ type receipt struct {
 	Labels map[string]bool // at most one key, so that the encoding is deterministic
 }
 
-// count is a result that survives a gob round trip, whatever its value.
+// count is a sample command result: a flat struct that gob always encodes and decodes without loss.
 type count struct{ Serial uint64 }
 
 // handle is a sample command result that gob can't encode, so a client session can cache it only in memory.
@@ -36,8 +36,8 @@ type handle struct{ serial uint64 }
 var registerResults = sync.OnceFunc(func() {
 	for _, v := range []any{&receipt{}, count{}} {
 		gob.Register(v)
-		// The error can be ignored: if gob can't encode v, sessions lose their results, and the session checker reports
-		// that.
+		// Ignore the error. If gob can't encode v, the run fails later, when a client session loses a cached result of
+		// that type.
 		_ = gob.NewEncoder(io.Discard).Encode(v)
 	}
 })
@@ -75,8 +75,8 @@ func (r Results) Of(serial uint64) any {
 	return serial
 }
 
-// right reports whether got is the expected result of the command with the given serial number. It then modifies got,
-// as a real caller might. If the library wrongly gives the same memory to another caller, that caller's check fails.
+// right reports whether got is the expected result of the command with the given serial number. It then overwrites got,
+// so that a later check fails if the library has shared that memory with another caller.
 func (r Results) right(serial uint64, got any) bool {
 	ok := reflect.DeepEqual(got, r.Of(serial))
 	switch v := got.(type) {
@@ -88,16 +88,17 @@ func (r Results) right(serial uint64, got any) bool {
 	return ok
 }
 
-// spoil modifies a result that a client session caches by reference, to test that a retry of the command never gets the
-// modified value. All callers on a member share that value, so call spoil only for the first caller, before any other
-// has received it.
+// spoil modifies a command's result in place, to test that a retry of the command never returns the modified value. The
+// session cache gives the same pointer to all callers on a member, so call spoil only before a second caller has
+// received it.
 func spoil(result any) {
 	if v, ok := result.(*handle); ok {
 		v.serial++
 	}
 }
 
-// perishable reports whether a command's result can't be serialized, so that a client session may lose it.
+// perishable reports whether a command's result can't be serialized. A client session can cache such a result only in
+// memory, so a retry may find it lost.
 func (r Results) perishable(serial uint64) bool {
 	_, is := r.Of(serial).(*handle)
 	return is

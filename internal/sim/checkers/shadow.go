@@ -26,14 +26,15 @@ type slot struct {
 
 // Shadow is the checkers' own copy of a member's hard state and log, built from the writes that the member requested.
 //
-// A Shadow has an entry at every index from 1 on, so that most checkers can ignore compaction. Compacted entries stay
-// in it. When the member installs a snapshot, the entries that it covers are copied from the committed log;
-// snapshotsMonotonic checks that the snapshot is durable.
+// It always has every entry from index 1 on, so that most checkers can ignore compaction. When the member installs a
+// snapshot, the missing entries are filled in from the committed log.
 type Shadow struct {
 	Hard raft.HardState
 	log  []slot // log[i] is the entry at index i+1
-	// base is the index up to which the log was compacted; the store may still have those entries. reset is the index
-	// at which a snapshot last replaced the whole log; the store must have no entries up to there.
+	// base is the index up to which the log was compacted. The store may delete those entries lazily.
+	//
+	// reset is the index of the last snapshot that replaced the whole log. The store must have deleted all entries up
+	// to that index.
 	base  raft.Index
 	reset raft.Index
 }
@@ -109,7 +110,7 @@ func (s *Shadow) chain(i raft.Index) uint64 {
 	return s.log[i-1].chain
 }
 
-// Same reports whether two shadows are equal, apart from what was compacted.
+// Same reports whether s and t have the same hard state and entries. It ignores how far each log was compacted.
 func (s *Shadow) Same(t *Shadow) bool {
 	return s.Hard == t.Hard && len(s.log) == len(t.log) && s.chain(s.Last()) == t.chain(t.Last())
 }
