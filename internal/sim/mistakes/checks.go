@@ -46,9 +46,9 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 	w.Fail(invariant, b.String())
 }
 
-// checkApplied checks that the logs of separately bootstrapped groups never mix (invariant I45). Every member that
-// applies the command must have applied the same command just before it. Members of the same group must also apply the
-// same command at each index. checkApplied then records the command as acknowledged.
+// checkApplied checks that the logs of separately bootstrapped groups never mix (invariant I45). A command must have
+// the same predecessor on every member that applies it. Within one group, all members must apply the same command at
+// each index. checkApplied also records the command as acknowledged.
 func (w *world) checkApplied(m *machine, command uint64) {
 	at := position{m.state.Configuration.Life, m.state.Last.Index, slices.Contains(w.forked, m)}
 	last := uint64(0)
@@ -77,8 +77,8 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 	}
 }
 
-// checkUnited checks that m does not mistake a member of its own group for a member of another group (invariant I49).
-// That must hold even if a downgrade and upgrade have changed the group's random ID.
+// checkUnited checks that m rejects no peer as belonging to another group, once all machines have joined the same group
+// (invariant I49). That must hold even if the group's random ID has changed, as it can after a downgrade.
 func (w *world) checkUnited(m *machine) {
 	if w.united {
 		refused := m.member.Status().MismatchedPeers
@@ -152,22 +152,23 @@ func (w *world) recover(before *raft.Configuration) bool {
 	return true
 }
 
-// unexplained reports whether m is a voter that has its data, but whose status gives no reason why there is no leader.
+// unexplained reports whether m is a voter with intact data whose status fails to explain why the group has no leader.
+// A valid explanation lists peers that belong to another group, or voters that have lost their data.
 func (m *machine) unexplained() bool {
 	s := m.member.Status()
 	return s.Configuration.Founded() && s.Role != core.Learner &&
 		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
 
-// rebuildOthers resolves a fork in favor of the group with the given life ID, the random ID that a group gets at
-// bootstrap. It wipes and restarts those of the group's voters that have another life ID, and permanently stops all
-// machines that are not its voters.
+// rebuildOthers repairs a group that has split into several. The argument is the random ID of the group to keep. Voters
+// of that group that have joined another group are wiped and restarted. All machines that are not its voters are
+// stopped permanently.
 func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			// Learners, and machines that have not joined any group, never request votes, so the leader can't learn of
-			// them.
+			// A sole voter that has bootstrapped a second group must stop serving when a voter of the old group
+			// requests its vote. Learners and empty machines request no votes, so they may go unnoticed.
 			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner
 			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
 				"a lone founder serves beside its old group")

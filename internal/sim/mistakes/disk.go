@@ -15,7 +15,7 @@ type snapshot struct {
 	commands []uint64
 }
 
-// disk is a data directory. A write is durable whole, or not at all.
+// disk is a simplified in-memory model of a member's data directory, in which every write is atomic.
 type disk struct {
 	hard raft.HardState
 	base raft.LogID

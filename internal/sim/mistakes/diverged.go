@@ -10,9 +10,9 @@ import (
 
 const noDivergedSnapshots = "I73 a diverged state does not spread"
 
-// RunDiverged tests that a corrupt state does not spread. One member's state machine diverges from the others, and that
-// member becomes the only one that could send snapshots to lagging voters. Later the operator copies its state to other
-// members by hand. RunDiverged returns how often each event occurred.
+// RunDiverged tests that one member's corrupt state does not spread. First it makes that member the only possible
+// source of snapshots for lagging voters. Then an operator copies the corrupt state to other members, which the group
+// must detect. It returns how often each event occurred.
 func RunDiverged(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	w.snapshots = false
@@ -56,8 +56,8 @@ func RunDiverged(env Env) map[string]int {
 		m.tampered = false
 	}
 	w.compareUntil("all agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
-	// Make the formerly corrupt member the leader. Its old snapshot is still corrupt, and must not be sent to the voter
-	// that is wiped next.
+	// Test that a member whose state was repaired does not send its old, corrupt snapshot: make it the leader, and wipe
+	// another voter, which then needs a snapshot.
 	w.makeLead(odd)
 	behind[0].wipe(true)
 	w.calm()

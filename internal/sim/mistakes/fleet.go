@@ -15,7 +15,8 @@ import (
 // which bootstraps the group and adds and removes members.
 type fleet struct {
 	*world
-	// seeds are the seed addresses. They are nil if the machines find their seeds by resolving a name.
+	// seeds lists the fixed addresses that a machine contacts to discover its peers. It is nil if the machines use DNS
+	// instead.
 	seeds  []string
 	expect int
 	// manual is true if the group bootstraps only on an operator's order.
@@ -23,8 +24,8 @@ type fleet struct {
 	policy policy.Policy
 	zones  int
 
-	// witnesses is true if only policy.Voters-1 of the initial machines are regular members. The rest are witnesses, so
-	// one voter must be a witness.
+	// witnesses is true if the group starts with too few regular machines to reach policy.Voters, so that the autopilot
+	// must make a witness a voter.
 	witnesses bool
 
 	// stranger is the discovery agent of a machine of another group, or nil.
@@ -75,7 +76,8 @@ func RunScattered(env Env) map[string]int {
 		f.moveMany(&conf)
 	}
 	f.awaitShape()
-	// The machine that serves as discovery seed must not be a voter here. Give the autopilot time to demote it.
+	// Give the autopilot time to demote machine 3, the only one with a fixed address. The loop below then changes the
+	// addresses of all voters at once.
 	f.pass(8 * election)
 	for _, m := range f.machines[:3] {
 		m.stop()
@@ -101,8 +103,8 @@ func (f *fleet) provision() *machine {
 	return m
 }
 
-// provisionSuccessor creates a machine to replace the given one. If the old machine's address is in the discovery seed
-// list, the new machine takes over that address.
+// provisionSuccessor creates a machine to replace the given one. The new machine takes over the old address if other
+// machines rely on that address for peer discovery.
 func (f *fleet) provisionSuccessor(old *machine) {
 	m := f.provision()
 	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
@@ -131,9 +133,11 @@ func (f *fleet) moveMany(conf *raft.Configuration) {
 	f.pass(6 * election)
 }
 
-// removeMember has the operator remove a random member. It checks that the autopilot does not add the member back, even
-// under random faults, until the member's disk is wiped. In some runs the autopilot has earlier removed and re-added
-// that member, and in some the member is unreachable during its removal.
+// removeMember has the operator remove a random member. It checks that the autopilot does not add the member back until
+// the member's disk is wiped, even under random faults.
+//
+// Sometimes the member is unreachable during its removal. Sometimes it has a long outage beforehand, so that the
+// autopilot has already removed and re-added it once.
 func (f *fleet) removeMember(conf *raft.Configuration) {
 	m := f.shuffled(conf.Members())[0]
 	if f.draw.Chance(0.5) {
@@ -213,9 +217,8 @@ func (f *fleet) order(d time.Duration) {
 	}
 }
 
-// resolve returns the addresses that asker contacts to discover its peers. Without a fixed list, it simulates DNS
-// answers that overlap as little as possible: each has only the oldest machine and the machines on asker's side of a
-// partition.
+// resolve returns the addresses that asker contacts to discover its peers. If there is no fixed list, it simulates a
+// worst-case DNS answer: the machines on asker's side of a partition, plus one machine that is in every answer.
 func (f *fleet) resolve(asker *machine) (list []string) {
 	if f.seeds != nil {
 		return f.seeds
@@ -232,9 +235,9 @@ func (f *fleet) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return m.gone })
 }
 
-// disturb injects faults between the phases of the Paxos round that chooses the initial voters. It sometimes
-// disconnects the proposer, and may then restart all machines. It always disconnects a proposer that has just learned
-// the outcome, before it can tell others. It does nothing while random faults are off.
+// disturb injects faults into an automatic bootstrap, in which the machines use Paxos to agree on the initial voters.
+// It disconnects the proposer occasionally, and always when the proposer has just learned the result. It may then
+// restart all machines. It does nothing while random faults are off.
 func (f *fleet) disturb(proposer *machine) {
 	_, chosen := proposer.pilot.agent.Settled()
 	if !f.stormy || !chosen && f.draw.Chance(0.9) {
@@ -307,8 +310,8 @@ var fleetFaults = []fleetFault{
 		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
 		apart := f.draw.Chance(0.5)
 		for _, m := range wiped {
-			// Sometimes partition the wiped machines from the rest. Automatic bootstrap must then be off, or they would
-			// form a second group.
+			// Sometimes partition the wiped machines from the rest. In that case turn off automatic bootstrap, because
+			// the empty machines would otherwise form a second group.
 			if m.wipe(false); apart {
 				m.side, f.manual = 1, true
 			}

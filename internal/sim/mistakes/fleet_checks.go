@@ -34,8 +34,8 @@ func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 	}
 }
 
-// checkLife checks that the machines have bootstrapped only one group (invariant I80). Each bootstrap generates a
-// random life ID, so all commands must be applied under the same life ID.
+// checkLife checks that the machines have bootstrapped only one group (invariant I80). The second argument is the
+// random ID that m's group got at bootstrap, and must be the same in every call.
 func (f *fleet) checkLife(m *machine, life uint64) {
 	f.check(f.life == 0 || life == f.life, oneGroup, "m%d applies a command of life %x, another of %x",
 		m.index, life, f.life)
@@ -59,7 +59,8 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
 	}
-	// Skip the remaining checks while faults are ongoing or recent, because the leader may not have detected them yet.
+	// The remaining checks assume that the leader knows which machines have failed. Skip them during and shortly after
+	// faults, when it may not know yet.
 	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) {
 		return
 	}
@@ -81,7 +82,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	}
 }
 
-// checkRelieved checks that the autopilot takes the vote from a failed voter within policy.DeadAfter (invariant I82).
+// checkRelieved checks that the autopilot demotes or removes a failed voter within policy.DeadAfter (invariant I82).
 // Call it right after the failure, and only if a healthy learner can replace that voter.
 func (f *fleet) checkRelieved(gone *machine) {
 	f.pass(f.policy.DeadAfter)

@@ -17,9 +17,9 @@ var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
 const strangerOrigin = 1
 
-// reuseAddress simulates the leader of an unrelated deployment that contacts one of our machines during peer discovery,
-// as if that machine's address had been reused. If our machines find their peers through a DNS name, that leader uses
-// the same name. Otherwise its list of seed addresses differs from ours.
+// reuseAddress makes the leader of an unrelated group contact a random machine, as if that machine had inherited the
+// address of one of the leader's peers. If peers are discovered by DNS, both groups use the same DNS name. Otherwise
+// they have different lists of addresses.
 func (f *fleet) reuseAddress() {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	if f.seeds != nil {
@@ -29,9 +29,9 @@ func (f *fleet) reuseAddress() {
 	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
 }
 
-// tryBackup simulates someone testing a backup on a separate machine that has the same discovery settings as ours. That
-// machine forms its own group, and must not join ours. It has elected itself and then restarted, so it does not know
-// that its new group's configuration is committed.
+// tryBackup simulates an operator who restores a backup on a test machine, but keeps the production group's peer
+// discovery settings. The test machine forms its own group, and must not join the production group. It reports a commit
+// index of 0, as it would right after a restart.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
@@ -86,8 +86,8 @@ func (f *fleet) sendStrangerHeartbeat(m *machine) {
 	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)
 }
 
-// callStranger delivers the discovery request c if it is addressed to f.stranger, the machine of an unrelated group. It
-// stores the answer in replies.
+// callStranger lets the machine of an unrelated group answer the peer discovery request c, if c is addressed to that
+// machine. It adds the answer to the replies map.
 func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card) {
 	if f.stranger != nil && c.To == strangerPeer.Addr {
 		if reply, err := f.stranger.Answer(c, true); err == nil {
@@ -96,8 +96,8 @@ func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card
 	}
 }
 
-// checkOrigin checks that m has not joined the unrelated group that this file simulates (invariant I83). origin is the
-// checksum that m has saved to identify its group.
+// checkOrigin checks that m has not joined an unrelated group of the same name (invariant I83). The second argument is
+// the checksum that identifies the group that m has joined.
 func (f *fleet) checkOrigin(m *machine, origin uint32) {
 	f.check(origin != strangerOrigin, keepsApart, "m%d takes another group for its own", m.index)
 }

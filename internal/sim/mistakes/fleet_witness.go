@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunUnattendedWitness is like [RunUnattended], but the group has one regular member too few for the wanted number of
-// voters, so one voter must be a witness. Some runs add another regular machine later.
+// RunUnattendedWitness simulates an autopilot-managed group, like [RunUnattended], in which one voter must be a witness
+// because there are too few regular machines. Some runs add another regular machine later.
 func RunUnattendedWitness(env Env) map[string]int {
 	f := newFleet(env)
 	// Turn snapshots off, because this package does not simulate the metadata-only snapshots that witnesses take.
@@ -68,9 +68,8 @@ func (f *fleet) replaceDead(dead *machine) {
 	}
 }
 
-// checkKinds checks that an autopilot step does not swap a regular voter for a witness, or demote a witness in favor of
-// a regular member (invariant I81). It need not count the witnesses, because the core rejects a configuration with too
-// many.
+// checkKinds checks that a membership change by the autopilot neither replaces a regular voter with a witness, nor
+// demotes a witness to promote a regular member (invariant I81). The Raft core itself limits the number of witnesses.
 func (f *fleet) checkKinds(conf, next *raft.Configuration, s policy.Step) {
 	f.counts["adds a voter"] += len(s.AddVoter)
 	if slices.ContainsFunc(s.Promote, witnessPeer) {

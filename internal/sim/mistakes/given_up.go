@@ -11,8 +11,9 @@ import (
 
 const givesUp = "I75 a majority that was given up stops"
 
-// RunGivenUp simulates an operator who forces a recovery with ResetPeers although the majority is not lost after all.
-// The old majority then restarts, and either reaches the recovered group at once, or first serves on its own.
+// RunGivenUp simulates an operator who wrongly believes that a majority is lost, and uses ResetPeers to make the
+// minority a group of its own. The majority then restarts. It may serve clients for a while, but must stop once it
+// hears from the new group.
 func RunGivenUp(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	all := w.shuffled(conf.Voters)
@@ -56,8 +57,8 @@ func RunGivenUp(env Env) map[string]int {
 	for _, m := range survivors {
 		w.check(!stopped(m), givesUp, "m%d of the recovered group has stopped", m.index)
 	}
-	// Add a member of the old majority to the recovered group. The member must keep its own log, rather than follow the
-	// new leader.
+	// Try to add back a member that ResetPeers has excluded. Its log may have diverged, so it must keep that log and
+	// refuse to follow the new leader.
 	kept := lost[0]
 	last := kept.member.Status().Last
 	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
@@ -100,16 +101,16 @@ func (w *world) awaitCommitAmong(side []*machine) {
 	})
 }
 
-// meetOlder checks that the survivors of a forced recovery never follow the old majority that they excluded. The old
-// majority restarts with an earlier release, which ignores the exclusion and keeps electing leaders. One survivor then
-// runs without a leader for so long that it would normally accept a leader from outside its configuration.
+// meetOlder checks that the survivors of a forced recovery (ResetPeers) never follow the members that it excluded.
+// Those members run an old release that ignores the exclusion, so they keep electing leaders. A survivor must reject
+// such leaders even after a long time without a leader of its own.
 func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
 	for _, m := range lost {
 		m.older = true
 		m.restart()
 	}
 	w.calm()
-	// Give the excluded majority time to learn the recovered group's current term.
+	// Give the members that ResetPeers has excluded time to catch up with the survivors' term.
 	w.pass(5 * election)
 	stopAll(survivors)
 	w.pass(5 * election)

@@ -220,7 +220,6 @@ func (m *machine) apply(e *raft.Entry) {
 	}
 }
 
-// save takes a snapshot.
 func (m *machine) save(now time.Duration) {
 	m.disk.snapshot = m.cut()
 	m.member.Saved(now, m.state.SnapshotMeta)

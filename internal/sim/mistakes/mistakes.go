@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// mistake is an operator error to inject into a healthy group. Its commit function makes the error, given the group's
-// configuration. If the function first changes the membership, it updates that configuration in place.
+// mistake is an operator error to inject into a healthy group. The commit field is the function that injects it. That
+// function gets the group's configuration, and updates it in place if it changes the membership.
 type mistake struct {
 	name   string
 	commit func(*world, *raft.Configuration)
@@ -27,8 +27,7 @@ var mistakes = []mistake{
 
 // importSome cuts the power, imports a backup on some of the members, and starts all members in random order.
 func (w *world) importSome(conf *raft.Configuration) {
-	// Usually take a fresh backup. In the remaining runs reuse the previous backup, which may have been imported
-	// before.
+	// Usually take a fresh backup. Otherwise reuse the previous one, which also tests importing the same backup twice.
 	if w.draw.Chance(0.7) {
 		w.backup = w.awaitLeader(0).cut()
 	}
@@ -77,8 +76,8 @@ func (w *world) bootstrapAgain(conf *raft.Configuration) {
 	w.storm(20)
 }
 
-// replaceAll moves the group to new machines, and then wipes one voter's disk. It disconnects that voter while it is
-// catching up, when its partial log may list only the old machines, which no longer exist.
+// replaceAll tests a voter whose log lists only peers that no longer exist. It moves the group to new machines, and
+// wipes one voter's disk. It then disconnects that voter when it has received only the start of the log.
 func (w *world) replaceAll(conf *raft.Configuration) {
 	w.pass(4 * election)
 	w.replace(conf, conf.Voters, 3)

@@ -15,8 +15,8 @@ const countsOnce = "I74 a moved member counts once"
 // would have a majority.
 func RunMoved(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
-	// Put the current addresses in every machine's peer list, so that the machines still try a member's old address
-	// after it has moved.
+	// Put the current addresses in every machine's startup options. After a member has moved, its peers will then still
+	// try its old address, where the original machine will be restarted.
 	w.peers = slices.Clone(conf.Voters)
 	all := w.shuffled(conf.Voters)
 	for _, m := range all {
@@ -56,8 +56,8 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	// Record a known gap in coverage: this scenario restarts the member's old machine only after all voters know the
-	// member's new address.
+	// Record that this scenario avoids a known limitation. It waits until all voters know that the member has moved,
+	// and only then starts the copy at the old address.
 	w.Excuse(checkers.EarlyCopy, true)
 	w.awaitWhole(0)
 	w.pass(2 * election)

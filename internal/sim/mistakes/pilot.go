@@ -14,8 +14,8 @@ import (
 
 const pause = election / discovery.RoundsPerTimeout
 
-// pilot drives a machine's discovery agent and membership policy, as package autopilot does. It lasts until the
-// machine stops.
+// pilot simulates package autopilot on one machine: it discovers peers, and makes automatic membership changes. Each
+// restart of the machine creates a new pilot.
 type pilot struct {
 	*machine
 	fleet *fleet

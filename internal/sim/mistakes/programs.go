@@ -67,8 +67,8 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
 	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	// Sometimes upgrade the leader midway. Its successor then stays leader while the remaining members report their new
-	// versions.
+	// Sometimes put the leader in the middle of the upgrade order. The next leader then sees the remaining members
+	// change their versions during its own term.
 	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() {
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
@@ -78,7 +78,8 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 			w.count("takes an upgrade back")
 			all[0].stop()
 			all[0].version--
-			// Wait until the leader no longer relies on the newer version that the stopped member last reported.
+			// The stopped member is now downgraded, but the leader still remembers the newer version that it reported.
+			// Wait for that report to expire.
 			w.pass(3 * election)
 		}
 		m.deploy(version)
@@ -97,7 +98,8 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	})
 }
 
-// awaitDescriptions checks I70: every member must learn the current version and labels of every other member.
+// awaitDescriptions waits until every member knows the application version and labels of every other member, as
+// invariant I70 requires.
 func (w *world) awaitDescriptions(conf *raft.Configuration) {
 	for _, m := range w.shuffled(conf.Voters) {
 		w.await(described, "all members know the labels and versions of all", func() bool {
@@ -192,8 +194,8 @@ func (w *world) versioned(p core.Proposal) core.Proposal {
 	return p
 }
 
-// checkVersion checks I71 for an applied command: the configuration in effect must have at least the version that the
-// command needs.
+// checkVersion checks that a command is applied only after the group's configuration records the application version
+// that the command requires, or a later one (invariant I71).
 func (m *machine) checkVersion(command uint64) {
 	needs, has := m.w.needs[command], m.state.Configuration.Version
 	m.w.check(needs <= has, understood, "command %d needs version %d, the group has %d", command,

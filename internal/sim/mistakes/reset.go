@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// resetNeedlessly calls ResetPeers, with the same voters, on a member that has missed commands, while the other
-// members are only down. The caller then starts them all again.
+// resetNeedlessly simulates an operator who calls ResetPeers on a member with an outdated log, although the other
+// members are only temporarily down. The list of voters stays the same. The caller must restart the other members.
 func (w *world) resetNeedlessly(conf *raft.Configuration) {
 	stale := w.shuffled(conf.Voters)[0]
 	stale.stop()

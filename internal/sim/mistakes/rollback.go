@@ -7,17 +7,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// rollBack tests a log that contains two life IDs, the random IDs that identify a group. It downgrades the group to
-// protocol revision 0, which has no life IDs, and compacts the logs of all members but one. After the next upgrade the
-// group may choose a new life ID. The member with the uncompacted log then becomes leader, and must bring a wiped voter
-// up to date.
+// rollBack tests a downgrade followed by an upgrade. The old release does not know the group's random ID, so compaction
+// erases that ID, and the upgraded group may choose a new one.
+//
+// One member never compacts, so its log may end up with both IDs. rollBack makes that member the leader, and checks
+// that it can still bring a wiped voter up to date.
 func (w *world) rollBack(conf *raft.Configuration) {
 	all := w.shuffled(conf.Voters)
 	others, keeper := all[:len(all)-1], all[len(all)-1]
 	w.snapshots, keeper.keepsLog = false, true
 	for at := range w.applied {
-		// Forget the commands that were applied while the group had no ID (life is 0). They may belong to an abandoned
-		// fork, and would clash with the commands applied after the downgrade.
+		// w.applied is keyed by log index and by the group's random ID, which may be 0 again after the downgrade. Drop
+		// the earlier records with ID 0, because they may come from another fork of the group, and would cause false
+		// conflicts.
 		if at.life == 0 {
 			delete(w.applied, at)
 		}
@@ -27,7 +29,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	for _, m := range others {
 		m.input(m.save)
 	}
-	// Upgrade all members. The one with the uncompacted log restarts last, so that another member is likely to become
+	// Upgrade all members. The member that has never compacted its log restarts last, so that it is unlikely to become
 	// leader.
 	w.deploy(all, false)
 	w.await(makesProgress, "the group gets a life again", func() bool {
@@ -37,8 +39,9 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		w.count("a log has two lives")
 	}
 
-	// Sometimes take a snapshot and restart. The member does not scan the entries before its snapshot at startup, so it
-	// is then unaware that its log contains two different life IDs (the random IDs that identify a group).
+	// The member's log may contain both the old and the new random ID of the group. Sometimes hide the old ID from the
+	// member by taking a snapshot and restarting it, because it does not scan the entries before its snapshot at
+	// startup.
 	if w.draw.Chance(0.3) {
 		keeper.input(keeper.save)
 		keeper.restart()

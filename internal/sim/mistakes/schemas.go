@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In this file, a schema lists the command types that an application release supports, with one letter per type. All
-// releases have the same version number, so only the schema check keeps a member from getting a command that it does
-// not support.
+// This file tests that a leader rejects commands that some member's application can't execute yet. Each member reports
+// a schema, which here is a string with one letter per supported command type. The application's version number never
+// changes, so the leader must rely on the schemas alone.
 
 // RunSchemas simulates rolling upgrades to application releases that add new command types. It returns how often each
 // event occurred.
@@ -41,8 +41,8 @@ func RunSchemas(env Env) map[string]int {
 	for _, m := range all[1:] {
 		m.restart()
 	}
-	// The stopped member, all[0], does not support the new command type. The leader must keep rejecting such commands,
-	// even if it has not heard from that member since restarting.
+	// Let clients send the new command type while the only member that does not support it, all[0], is down. The
+	// restarted leader has not heard from that member, but must still reject those commands.
 	w.pass(5 * election)
 	w.finishRelease(&conf, "abc")
 
@@ -76,8 +76,8 @@ func (w *world) bootstrapMixed() raft.Configuration {
 	for end := w.Now() + waitLimit; w.leader(0) == nil && w.Now() < end; {
 		w.RunUntil(w.Now() + 100*time.Microsecond)
 	}
-	// Briefly disconnect the outdated member, so that the other members could commit before they learn which command
-	// types it supports.
+	// Briefly disconnect the member with the old release. This tests that the first leader accepts no new type of
+	// command before it knows which types that member supports.
 	old.cutOff(heartbeat)
 	for end := w.Now() + waitLimit; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
@@ -93,8 +93,8 @@ func (m *machine) release(schema string) {
 	m.restart()
 }
 
-// releaseUnused upgrades all members to a release that supports the command types in schema. Clients don't send the
-// newly added type yet.
+// releaseUnused upgrades the application on all members to support the command types listed in schema. It does not make
+// clients send any new type.
 func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	for _, m := range w.shuffled(conf.Voters) {
 		m.release(schema)
@@ -133,7 +133,8 @@ func (w *world) finishRelease(conf *raft.Configuration, schema string) {
 // as invariant I70 requires.
 func (w *world) awaitSchemas(conf *raft.Configuration) {
 	w.calm()
-	// Let messages drain that members sent before their upgrade or downgrade, because those report outdated schemas.
+	// Wait for messages from before the last upgrade or downgrade to arrive, because they list outdated command types
+	// for their senders.
 	w.pass(2 * election)
 	w.await(described, "all members know the schemas of all", func() bool {
 		return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
@@ -154,7 +155,8 @@ func (w *world) drawKind(command uint64) {
 	}
 }
 
-// commandCheck returns core.Options.CheckCommand for a machine.
+// commandCheck returns the callback for core.Options.CheckCommand, which rejects a command whose type a member does not
+// support. It returns nil if the scenario uses no command types.
 func (m *machine) commandCheck() func([]byte, string, uint32) error {
 	if m.schema == "" {
 		return nil

@@ -24,7 +24,8 @@ func RunWitness(env Env) map[string]int {
 		w.count("rolls out a version beside a witness")
 		w.rollOut(&conf, version)
 	}
-	// The witness must be able to restart, although its log now requires a newer application version than its own.
+	// Check that the witness can restart although it was never upgraded to the group's application version. It applies
+	// no commands, so its version does not matter.
 	w.machines[full].restart()
 	if full > 2 {
 		w.tamper(&conf)

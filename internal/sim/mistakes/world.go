@@ -44,8 +44,8 @@ type world struct {
 	// united is set once all running machines have joined the same group. From then on the run fails if one of them
 	// rejects another as belonging to a different group.
 	united bool
-	// mayBootstrap is true if the operator has just wiped a machine and restarts it without BootstrapNever, so that it
-	// may legitimately bootstrap a second group.
+	// mayBootstrap is true if the operator has just wiped a machine without setting the option BootstrapNever. If that
+	// machine then bootstraps a second group, the run does not fail.
 	mayBootstrap bool
 	// forked lists the machines that were forcibly recovered with ResetPeers while the old majority still existed.
 	// Their log may differ from that majority's.
@@ -67,7 +67,7 @@ type world struct {
 
 	// wantedVersion is the version that is being rolled out.
 	wantedVersion uint32
-	// needs maps a command to the version that it needs.
+	// needs maps a command's ID to the minimum application version that can execute it.
 	needs map[uint64]uint32
 	// wantedKind is the new command type that the current application upgrade introduces; see schemas.go.
 	wantedKind string
@@ -122,8 +122,8 @@ func (w *world) bootstrap() {
 		m.start()
 	}
 	if w.Seed%8 == 1 {
-		// If the first leader gets disconnected right after its election, give the other machines time to bootstrap
-		// without it.
+		// Wait before injecting random faults. Some first leaders are disconnected as soon as they are elected, and the
+		// other machines need time to elect another.
 		w.pass(10 * election)
 	}
 	w.storm(3)
@@ -185,7 +185,8 @@ func (w *world) leader(life uint64) (best *machine) {
 	return best
 }
 
-// reach returns the running machine at addr, or nil if there is none that from can reach.
+// reach returns the running machine at addr. It returns nil if there is none, or if a network fault separates it from
+// the sender.
 func (w *world) reach(from *machine, addr string) *machine {
 	for _, to := range w.machines {
 		if to.Addr == addr && to.member != nil && w.connected(from, to) {
@@ -199,7 +200,7 @@ func (w *world) connected(a, b *machine) bool {
 	return a.side == b.side && max(a.cutUntil, b.cutUntil) <= w.Now()
 }
 
-// travel calls arrive after the delay of the network, unless the message is lost.
+// travel simulates sending a message: it runs the callback after a network delay, or never if the message is lost.
 func (w *world) travel(arrive func()) {
 	delay := 5 * time.Millisecond
 	if w.stormy && w.draw.Chance(0.05) {
