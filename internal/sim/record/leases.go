@@ -1,6 +1,6 @@
 package record
 
-// Leases counts the operations in a run that depended on a single member's clock.
+// Leases counts a run's lease reads, reads with bounded staleness, and leader-only tasks.
 type Leases struct {
 	Local   int // linearizable reads served from a lease
 	Stale   int // reads with bounded staleness

@@ -34,8 +34,8 @@ type Membership struct {
 	CallRefused     int
 	CallUnknown     int
 	CallTransferred int
-	// CallsRepeated counts the users' admin calls whose final reply answered a retry of a request that the leader had
-	// already received.
+	// CallsRepeated counts the admin calls, such as membership changes, whose request reached the leader more than once
+	// before the final reply, through retries or polling.
 	CallsRepeated int
 
 	Breaks int // ended connections that a member noticed

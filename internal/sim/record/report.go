@@ -9,8 +9,9 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// Report is what one run did. It guards against empty runs (I35): a batch of seeds fails if a class
-// of faults never fired, or if clients got little done.
+// Report holds the outcome and statistics of one simulation run. Tests use the statistics to check that the runs
+// exercise enough (invariant I35): a batch of runs fails if some kind of fault never occurred, or if clients completed
+// too few operations.
 type Report struct {
 	Seed    uint64
 	Members int
@@ -22,8 +23,8 @@ type Report struct {
 	Election  time.Duration // the election timeout
 	Writes    int           // writes acknowledged
 	Reads     int           // reads served
-	// AtOnce counts the follower reads for which the leader needed no extra heartbeat replies, because the follower's
-	// read index request itself completed the quorum.
+	// AtOnce counts the follower reads for which the leader reached its read quorum only by counting the follower's own
+	// request as a heartbeat reply.
 	AtOnce     int
 	Outcomes   [checkers.Fates]int
 	Elections  int // elections won
@@ -114,8 +115,8 @@ type Snapshots struct {
 	// Continued counts the restarts at which a state machine that persists its own state was ahead of the member's
 	// snapshot.
 	Continued int
-	// Withheld counts the runs that ended in a known deadlock: restoring a backup needed a lagging voter, but also
-	// blocked the snapshot that this voter needed.
+	// Withheld counts the runs that ended in a known deadlock: a backup restore waits for a lagging voter, that voter
+	// waits for a snapshot, and no snapshot can be taken during the restore.
 	Withheld int
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// note is one event of a run. It is kept as numbers, because few are ever printed.
+// note is one event in a run's trace. Its values are formatted only on demand, because few events are ever printed.
 type note struct {
 	at     time.Duration
 	member int

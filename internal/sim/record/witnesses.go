@@ -8,14 +8,16 @@ type Witnesses struct {
 	// Skipped counts how often a witness reset its log to a snapshot's index. A witness does not download the
 	// snapshot's data.
 	Skipped int
-	Lacking int // witness starts with a damaged snapshot
+	// Lacking counts how often a witness started with a damaged snapshot.
+	Lacking int
 	Emptied int // data directories of witnesses that were lost or rolled back
 	Refused int // commands refused because a witness's log was at its limit
 	// Added counts the membership changes that added a voting witness to a group that had none.
 	Added    int
 	Replaced int // changes that replaced one witness with another
 	Removed  int
-	Beside   int // changes of the full voters in a group with a witness
+	// Beside counts the membership changes that changed the regular voters of a group with a witness.
+	Beside int
 	// Misfits counts how often a witness was mistakenly added or restarted as a regular member, or the reverse.
 	Misfits int
 
@@ -23,11 +25,11 @@ type Witnesses struct {
 	// Relayed counts the partitions between the leader and some voters in which a witness had to forward entries to
 	// those voters.
 	Relayed int
-	// OldLeader counts the partitions in which a witness forwarded entries although the leader's release predates that
-	// feature.
+	// OldLeader counts how often a witness relayed entries to voters that were cut off from the leader, while the
+	// leader ran an old release that knows nothing of relaying.
 	OldLeader int
-	// OldWitness counts the partitions between the leader and some voters in which the witness's release was too old to
-	// forward entries to them.
+	// OldWitness counts how often voters were cut off from the leader, and the witness could not relay entries to them
+	// because it ran an old release.
 	OldWitness int
 	// OldFollower counts the partitions in which a follower that was cut off from the leader ran a release too old to
 	// accept entries from a witness.
