@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Database is a state machine that persists its own state; see fsm.Durable. A power loss may undo the entries applied
-// since the last call of Applied.
+// Database simulates a state machine that persists its own state; see fsm.Durable. [Database.Applied] syncs the state,
+// and a power loss may undo everything since the last sync.
 type Database struct {
 	*Machine
 	synced Machine

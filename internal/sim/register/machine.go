@@ -12,14 +12,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Machine is the replicated state: a register for each key. Its hash is that of all commands
-// applied, in order.
+// Machine is the simulator's state machine: a small key-value store. It also keeps a running hash of all applied
+// commands, so that replicas can be compared.
 type Machine struct {
 	checkers.State
 	Last raft.Index // the last entry in the state
 	// Saw, if set, is called with every command.
 	Saw func(*raft.Entry)
-	// User, if set, applies the part of each command after its header.
+	// User is an optional state machine that a user of the simulator wants to test. It receives each command without
+	// the simulator's header.
 	User fsm.StateMachine
 
 	Results checkers.Results
@@ -118,7 +119,7 @@ func (s *Machine) Snapshot() (fsm.Saver, error) {
 	return p, err
 }
 
-// CellName is the name of the i-th file of a snapshot.
+// CellName returns the name of a snapshot's i-th extra file. Each such file stores the value of one key.
 func CellName(i int) string { return fmt.Sprintf("cells/%d", i) }
 
 var errState = errors.New("sim: the snapshot does not have the layout of the register state machine")
@@ -161,8 +162,8 @@ func (s *Machine) Restore(r fsm.SnapshotReader) error {
 	return s.User.Restore(&userReader{r, bytes.NewReader(bytes.TrimLeft(rest, "\x00"))})
 }
 
-// userReader reads the data that the user's state machine saved. That data follows zero padding, so it must not begin
-// with a zero byte.
+// userReader gives the state machine in Machine.User its own part of a snapshot. That part must not begin with a zero
+// byte, because Machine.Restore strips leading zeros as padding.
 type userReader struct {
 	fsm.SnapshotReader
 	stream io.Reader
