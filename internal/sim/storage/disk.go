@@ -17,9 +17,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Disk is a member's log storage: the real segment store on an in-memory file system, with its writer loop simulated
-// as events. One Write is in progress at a time, and the writes queued meanwhile form the next batch. On a shared
-// host the [Volume] holds the log, and this file system has only snapshots.
+// Disk simulates a member's log storage. It runs the production log store on an in-memory file system. One batch of
+// writes is in progress at a time, and the writes queued meanwhile form the next batch.
+//
+// If several groups share the machine, their common log is in a [Volume] instead, and Disk's file system holds only
+// snapshots.
 type Disk struct {
 	env       *Env
 	snapshots *Snapshots
@@ -45,10 +47,10 @@ type Disk struct {
 
 	replaced uint64 // how often the disk was replaced
 
-	// initial is the write that creates the member's group in the host's shared log. It is stored when the member next
-	// starts, and is nil once the group exists there.
+	// initial is the member's first log write, if several groups share one log store. It is kept here until the member
+	// starts, and is nil once it has been written.
 	initial *logmanager.Write
-	// waiting counts the member's writes that the volume has not finished.
+	// waiting counts the member's unfinished writes to the log that it shares with other groups on its machine.
 	waiting int
 }
 
@@ -101,8 +103,8 @@ func (env *Env) segmentOptions() logmanager.SegmentOptions {
 	}
 }
 
-// Begin prepares an empty disk, as a real member does at its first start. The configuration is that
-// of the group's first voters; a member that waits to be added has none.
+// Begin initializes an empty disk, as a real member does at its first start. The argument is the bootstrap
+// configuration, which is empty for a member that will join an existing group.
 func (d *Disk) Begin(first raft.Configuration) {
 	random := checkers.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
 	if d.env.Swarm.Limits.Foreign || d.env.Swarm.Portable {
@@ -182,7 +184,7 @@ func (d *Disk) keepOf(draw *swarm.Stream) vfs.Keep {
 	return [...]vfs.Keep{vfs.KeepNone, vfs.KeepSome, vfs.KeepSome, vfs.KeepAll}[draw.Pick(4)]
 }
 
-// Write queues a write.
+// Write queues w for the log store, and starts writing unless an earlier batch is still in progress.
 func (d *Disk) Write(w logmanager.Write) {
 	w.Entries = append([]raft.Entry(nil), w.Entries...)
 	d.queue = append(d.queue, w)
@@ -283,7 +285,7 @@ func (d *Disk) breakNext(which float64) {
 	d.env.After(time.Duration(10*long*float64(d.env.Swarm.Election)), d.makeSpace)
 }
 
-// makeSpace ends the lack of space, and reports that to the core.
+// makeSpace ends a simulated full disk, and notifies the member of the free space.
 func (d *Disk) makeSpace() {
 	d.FS.SetSpace(-1)
 	d.prepare()

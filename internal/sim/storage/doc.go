@@ -1,5 +1,4 @@
-// Package storage simulates a member's disk: its log ([Disk]) and its snapshots ([Snapshots]). Work that a real
-// member does in background goroutines is a chain of events here. The stores are the real ones, on an in-memory file
-// system, and package member's state machines drive them as in production. [Env] connects them to the member and the
-// cluster. The members of a host keep their logs on one [Volume].
+// Package storage simulates a member's disk: its log ([Disk]) and its snapshots ([Snapshots]). It runs the production
+// stores on an in-memory file system, and replaces their background goroutines with simulated events. [Env] connects
+// the storage to the rest of the simulator. If several groups share a machine, they share one log, a [Volume].
 package storage

@@ -27,23 +27,23 @@ type Env struct {
 	Note func(what string, nums ...uint64)
 	// Clock returns the time on the member's clock.
 	Clock func() time.Duration
-	// After runs f after d, and At runs f when the member's clock reaches t, unless the member crashes first.
+	// After and At schedule f, after a delay or at a time on the member's clock. A crash of the member cancels f.
 	After func(d time.Duration, f func())
 	At    func(t time.Duration, f func())
 	// Firing reports whether faults may be injected.
 	Firing func() bool
-	// Fire reports whether to inject a fault, and records the fault if so. drawn is the caller's random decision to
-	// inject it, which the run's settings may overrule.
+	// Fire reports whether to inject a fault, and records the fault if so. The caller makes the random choice, and
+	// passes it as the second argument. Fire overrules that choice if the fault is disabled in this run.
 	Fire func(class swarm.Class, drawn bool) bool
 
-	// News holds the results of finished I/O, and Levels holds current values such as free disk space. The member reads
-	// both the next time that its event loop runs.
+	// News and Levels are inputs for the next iteration of the member's event loop. News collects the results of
+	// finished I/O. Levels holds gauges, such as the free disk space.
 	News   *member.Storage
 	Levels *member.Levels
 	// Arrived wakes the member to process new input. Call it after each change to the News or Levels field.
 	Arrived func()
-	// Written notifies the member that a log write is durable. Call it instead of Env.Arrived if nothing but
-	// News.Written has changed.
+	// Written wakes the member when the only new input is that a log write has become durable. For all other input, use
+	// Env.Arrived.
 	Written func()
 	// FetchFailed reports a read error, which may stop the member.
 	FetchFailed func(f member.Fetched)
@@ -98,8 +98,8 @@ type Trap struct {
 	Crash func()
 }
 
-// triggerTrap schedules the pending crash t within a disk operation that begins now and has the given duration. It
-// returns nil, because t is then used up. While faults are off, it schedules nothing and returns t.
+// triggerTrap schedules the pending crash t to happen partway through a disk operation of the given duration. It
+// returns the crash that is still pending afterward: nil normally, or t if faults are turned off.
 func (env *Env) triggerTrap(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// install carries out one [member.Install] with the real store. Its requests travel on links that lose, duplicate,
-// delay, corrupt and swap replies.
+// install simulates downloading one snapshot from another member, using the production [member.Install] and snapshot
+// store. Replies may be lost, duplicated, delayed, corrupted or mixed up.
 type install struct {
 	core.Install
 	s       *Snapshots
@@ -21,14 +21,15 @@ type install struct {
 	// onDisk is the store's handle for the partly downloaded snapshot. It is nil until that has been opened.
 	onDisk    snapshot.Installation
 	published raft.SnapshotMeta
-	// wakeAt is when the next timer fires, on [Snapshots.scheduleClock].
+	// wakeAt is the deadline of the snapshot download's pending timer. It is a time on the accelerated
+	// [Snapshots.scheduleClock].
 	wakeAt time.Duration
 	// gone is set once the source has replied that it does not have the snapshot.
 	gone bool
 }
 
-// Install aborts the current install, and starts next unless next is the zero value. Data that is already on disk
-// stays.
+// Install aborts any snapshot download in progress, but keeps the data that is already on disk. It then starts the
+// given download, unless the argument is the zero value.
 func (s *Snapshots) Install(next core.Install) {
 	if i := s.install; i != nil {
 		s.install = nil
@@ -47,8 +48,8 @@ func (s *Snapshots) Install(next core.Install) {
 
 func (i *install) current() bool { return i.s.install == i }
 
-// run performs the actions of a snapshot install that i.machine asks for, such as requesting chunks, until the install
-// ends or has to wait.
+// run advances the snapshot download until it ends or has to wait. The production code in member.Install chooses each
+// step, such as requesting a chunk, and run does the I/O.
 func (i *install) run() {
 	s, env := i.s, i.s.env
 	for i.current() {
@@ -87,8 +88,8 @@ func (i *install) run() {
 
 var errNoReply = errors.New("no reply in time")
 
-// send requests part of a snapshot from the member that has it. It passes every reply to i.machine, even a duplicate or
-// a late one.
+// send requests a chunk of the snapshot from the member that has it. Duplicate and late replies are not filtered out,
+// so the production code must handle them.
 func (i *install) send(request member.InstallRequest) {
 	i.s.env.Carry(i.Addr, request.Bytes, func(reply []byte) {
 		i.s.run(func() error { return i.handle(request, reply, nil) }, i.onHandled)

@@ -39,9 +39,9 @@ func (s *Snapshots) SetPolicy(every int) {
 	s.wakeSaver()
 }
 
-// overdue reports whether an automatic snapshot should have been taken by now. The number of entries that triggers a
-// snapshot is randomized, so overdue uses the highest possible value. It returns false during a backoff, which follows
-// a failed snapshot, or one taken for another member.
+// overdue reports whether so many entries were applied that an automatic snapshot should have been taken by now. It
+// allows 25% extra, because the snapshot interval has jitter. It returns false while the snapshot schedule is backing
+// off, for example after a failure.
 func (s *Snapshots) overdue() bool {
 	if at, waits := s.schedule.Deadline(); waits && at > s.scheduleClock() {
 		return false
@@ -51,7 +51,7 @@ func (s *Snapshots) overdue() bool {
 	return most > 0 && s.Applier.Applied() > newest.Last.Index+most
 }
 
-// Applied notes that entries were applied.
+// Applied reports the applied index to the snapshot schedule, and triggers a snapshot if one is due.
 func (s *Snapshots) Applied() {
 	s.schedule.Applied(s.Applier.Applied(), s.Applier.AppliedBytes())
 	if s.schedule.Due(s.scheduleClock()) {
@@ -105,7 +105,7 @@ func (s *Snapshots) runSaver() {
 	}
 }
 
-// end reports the outcome of a snapshot.
+// end finishes an attempt to take a snapshot, and reports its result to the snapshot schedule.
 func (s *Snapshots) end(err error) {
 	if s.save != nil {
 		s.env.report(func() { s.env.Levels.Saving = false })
@@ -202,9 +202,9 @@ func (v *save) published() {
 	s.collect()
 }
 
-// reportOldest reports the oldest unreported snapshot. That keeps the reports in order, as the single saving
-// goroutine does in production. Order matters because a metadata-only snapshot and the next snapshot may have the
-// same index.
+// reportOldest notifies the Raft core of the next snapshot in s.unreported. Notifications must keep their order, as in
+// production. The core can't sort them by index, because a metadata-only snapshot may have the same index as the next
+// snapshot.
 func (s *Snapshots) reportOldest() {
 	meta := s.unreported[0]
 	s.unreported = s.unreported[1:]

@@ -38,7 +38,7 @@ type Snapshots struct {
 	// Applier is the production applier, which runs Machine.
 	Applier *apply.Applier
 	Trap    *Trap
-	// Restored is the last entry of the newest snapshot that replaced the state while the member ran.
+	// Restored is the log index of the last snapshot that was loaded into the running member's state machine.
 	Restored raft.Index
 	// Held blocks the I/O of taking and installing snapshots until a test calls [Snapshots.Release].
 	Held bool
@@ -67,15 +67,16 @@ type Snapshots struct {
 
 	// flips lists the bits that were flipped in snapshot files.
 	flips []flip
-	// refused is set if the member could not start.
+	// refused is set if injected damage has kept the member from starting. [Snapshots.Repair] then undoes the damage.
 	refused bool
 	// newest is the index of the newest published snapshot.
 	newest raft.Index
-	// damagedUpTo is an index after which no snapshot is damaged.
+	// damagedUpTo is the commit index at the time of the last injected damage. Snapshots with a higher index are
+	// intact.
 	damagedUpTo raft.Index
 
-	// leftByTrial is the state machine's last index right after the member failed while test-loading a backup. It is 0
-	// if that has never happened.
+	// leftByTrial is nonzero if the member has failed while testing a backup, and so left the backup's data in its
+	// state machine. The value is the state machine's last index at that moment.
 	leftByTrial raft.Index
 }
 
@@ -84,7 +85,7 @@ func (s *Snapshots) Idle() bool {
 	return s.save == nil && s.install == nil && len(s.steps) == 0 && !s.overdue()
 }
 
-// step is one step of taking or installing a snapshot.
+// step is one pending I/O operation of taking or installing a snapshot.
 type step struct{ do func() error }
 
 // flip is an inverted bit.
@@ -130,8 +131,8 @@ func (s *Snapshots) store() snapshot.Store {
 	return s.Files
 }
 
-// run performs a snapshot I/O operation after a random delay, and passes its error to the second function. If the
-// member crashes during the delay, the operation may be partly carried out.
+// run calls do(), a snapshot I/O operation, after a random delay, and passes the result to then(). If the member
+// crashes during the delay, the operation may be partly carried out.
 func (s *Snapshots) run(do func() error, then func(error)) {
 	env, w := s.env, s.env.Swarm
 	took, which, n := s.draw.Wait(env.Swarm.SnapshotTime), s.draw.Unit(), s.draw.Pick(5)
@@ -222,7 +223,7 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 	return state, nil
 }
 
-// collect removes snapshots and segments that are no longer needed, in two steps.
+// collect schedules the deletion of obsolete snapshots and log segments, as two separate I/O operations.
 func (s *Snapshots) collect() {
 	s.run(func() error { return s.Files.Collect(s.storeClock()) }, func(err error) {
 		s.expect("collect", err)
@@ -239,14 +240,14 @@ func (s *Snapshots) reclaim() {
 	})
 }
 
-// storeClock is the clock of the store. It runs faster than the member's, so that a snapshot that
-// nobody installs any longer is removed within the run.
+// storeClock returns the time on the snapshot store's clock. That clock is accelerated, so that unused snapshots expire
+// within a short simulation.
 func (s *Snapshots) storeClock() time.Duration {
 	return time.Duration(float64(s.env.Clock()) * s.env.Swarm.SnapshotClockRate)
 }
 
-// scheduleSpeed returns how much faster the clock for snapshot timers runs than the member's clock. One second on it
-// takes a quarter of an election timeout, so that backoffs of up to a minute end within a short simulation.
+// scheduleSpeed returns the factor by which snapshot timers are accelerated, so that backoffs of up to a minute end
+// within a short simulation. A one-second timer fires after a quarter of an election timeout.
 func (s *Snapshots) scheduleSpeed() time.Duration {
 	return max(4*time.Second/s.env.Swarm.Election, 1)
 }
@@ -347,11 +348,12 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 	s.flips, s.damagedUpTo = append(s.flips, flip{name, at, bit, left}), s.env.History.Commit()
 }
 
-// EverDamaged reports whether a bit of a snapshot was inverted, or the database was lost.
+// EverDamaged reports whether the simulator has ever corrupted one of the member's snapshots, or erased its state
+// machine's persistent state.
 func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lostDatabase != nil }
 
-// Damaged reports whether the simulator has corrupted a snapshot or erased the state machine's persistent state, and no
-// later snapshot has made up for it.
+// Damaged reports whether the simulator has corrupted a snapshot or erased the state machine's persistent state, and
+// the member has not stored a newer snapshot since.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
 
 // notePublished notes that a snapshot is durable, whether it was taken here or installed.
@@ -412,9 +414,8 @@ func (s *Snapshots) ReadAll() {
 	}
 }
 
-// Refuse records that the member can't start because it lacks log entries. Either there is a gap between its newest
-// snapshot and its log, or its persistent state machine is ahead of its log. The run fails unless injected damage
-// explains that.
+// Refuse handles a member that fails to start with err. That fails the run, unless injected damage has left a gap
+// between the member's snapshot and its log, or has left its persistent state machine ahead of its log.
 func (s *Snapshots) Refuse(stored *logmanager.Stored, newest raft.SnapshotMeta, err error) {
 	env := s.env
 	lacks := errors.Is(err, raft.ErrCorrupt) && stored.Base.Index > newest.Last.Index

@@ -35,9 +35,9 @@ func (s *Snapshots) WrongFile(meta raft.SnapshotMeta) []byte {
 	return b.Bytes()
 }
 
-// Try test-loads a backup into the state machine, and then restores the member's own state from a snapshot. It returns
-// nil if the member can't take that snapshot first. If interrupted is set, the member fails while the backup is still
-// loaded.
+// Try tests whether the state machine can load a backup. It takes a snapshot, loads the backup, and then reloads the
+// snapshot. It returns nil if it can't take the snapshot. If interrupted is set, reloading the snapshot fails, which
+// stops the member.
 func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.Verdict {
 	backup, err := s.scratch().Stage()
 	s.expect("stage", err)
@@ -48,7 +48,7 @@ func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.
 		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, backup, own, interrupted) },
 	}.Try(t, backup)
 	if v != nil && errors.Is(v.Err, member.ErrNotTried) {
-		// The backup could not be tested now. Give no verdict, so that the test is retried.
+		// The backup could not be test-loaded now. Return nil rather than an error, so that the test is retried.
 		return nil
 	}
 	return v
@@ -68,7 +68,8 @@ func (s *Snapshots) runTrial(
 	return v
 }
 
-// saveAtOnce takes a snapshot in a single step, because the applier waits for it.
+// saveAtOnce takes a snapshot synchronously, with no simulated delays. It saves the member's state before a backup is
+// test-loaded, while applying entries is blocked.
 func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	if s.save != nil {
 		return meta, raft.ErrBusy
@@ -89,8 +90,8 @@ func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	return v.meta, nil
 }
 
-// onTrial reports whether the persistent state machine still holds a backup that it was test-loading when the member
-// failed. If so, the member's real state exists only in its snapshot.
+// onTrial reports whether the member failed while testing a backup, and its persistent state machine still contains
+// that backup's data. The member's real state then exists only in its snapshot.
 func (s *Snapshots) onTrial() bool {
 	return s.database != nil && s.leftByTrial > 0 && s.database.Last == s.leftByTrial
 }

@@ -48,8 +48,8 @@ type Volume struct {
 
 	// Held keeps writes from finishing until [Volume.Release] or a restart.
 	Held bool
-	// Reclaims is called before each file modification while the log frees old segments and copies their live entries.
-	// If it returns true, the host loses power at that point.
+	// Reclaims is a hook that runs before each file modification while old log segments are garbage-collected. It
+	// returns true to inject a power loss at that point.
 	Reclaims func() bool
 }
 
@@ -176,7 +176,7 @@ func (v *Volume) Start() {
 	v.finishAfter(took)
 }
 
-// Release clears v.Held, and makes the write in progress finish at once, even if a fault has stalled it.
+// Release ends a simulated disk hang. The write in progress finishes at once.
 func (v *Volume) Release() {
 	v.Held = false
 	v.finishAfter(0)
@@ -294,8 +294,8 @@ func (v *Volume) Room() int64 { return v.room }
 // Accepts reports whether a member's log can be loaded, created or removed without waiting.
 func (v *Volume) Accepts(d *Disk) bool { return d.Idle() && !v.short && !v.interrupted }
 
-// disturb is the default for the Reclaims hook, which runs while old log segments are freed. It occasionally checks
-// that a power loss now would lose no data, and occasionally returns true to inject one.
+// disturb randomly decides whether to inject a power loss while old log segments are garbage-collected. Occasionally it
+// also checks, on a copy of the disk, that a power loss now would lose no data.
 func (v *Volume) disturb() bool {
 	if v.draw.Chance(0.02) {
 		v.Audit()

@@ -15,8 +15,8 @@ const (
 // Bounded is the invariant name that a failure reports if a log shared by several groups takes too much disk space.
 const Bounded = "I98 the shared log is bounded"
 
-// findIn reads the member's part of a log that several groups share. If the member's group was removed or not yet
-// created there, findIn checks that the log has no trace of it, and returns false.
+// findIn reads the member's log from a store that several groups share. If the member was deleted or has never started,
+// findIn instead checks that the store has no data for it, and returns false.
 func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, checkers.Shadow, bool) {
 	env, group := d.env, d.env.group()
 	stored, err := store.Load(group)
