@@ -2,9 +2,11 @@ package swarm
 
 import "fmt"
 
-// Fault identifies one fault of a run by its class, its source (a link, a disk or a member), and its ordinal among the
-// faults of that class at that source. The fault recurs in every run of the seed that is the same up to that point,
-// even if other faults are suppressed. Shrinking a failure to fewer faults relies on that.
+// Fault identifies one injected fault, such as the third dropped message on a certain link. Source is the link, disk or
+// member, and Ordinal counts the faults of this class at that source.
+//
+// Suppressing a fault does not renumber the others. That allows minimizing a failing run by replaying it with fewer
+// faults.
 type Fault struct {
 	Class   Class
 	Source  int

@@ -6,9 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// MakeForeign turns off the features that a group with members of another Raft library lacks: sessions, restores of
-// backups, leases, members that move, and disks that are replaced without a change of the membership. Members of such a
-// group also don't notice when a connection ends.
+// MakeForeign restricts the run to the features that work in a group shared with another Raft library. It turns off
+// client sessions, backup restores, leases, address changes, disk losses, and the detection of closed connections.
 func (w *Swarm) MakeForeign() {
 	w.Limits.Foreign = true
 	w.Visitors, w.Leases, w.Hostile, w.Membership.Moves = 0, Leases{}, Hostile{}, 0
@@ -21,9 +20,9 @@ func (w *Swarm) MakeForeign() {
 	w.FollowLeader = max(w.FollowLeader, 0.7)
 }
 
-// ID returns the id of a machine.
+// ID returns the peer ID of the machine with the given index.
 func (w *Swarm) ID(machine int) raft.PeerID {
-	// Use the ID that the other Raft library would derive from the machine's address.
+	// In a group shared with another Raft library, a peer's ID is derived from its address.
 	if w.Limits.Foreign {
 		return raft.PeerID(fmt.Sprintf("m%d_1", machine))
 	}

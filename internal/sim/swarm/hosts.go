@@ -12,11 +12,11 @@ import (
 type Hosts struct {
 	// Groups holds each group's parameters. Those that concern machines and links are the same in all groups.
 	Groups []Swarm
-	// Sleepless is a bit mask of the machines that exchange no process-level heartbeats, so that their groups can't
-	// pause their own heartbeats when idle.
+	// Sleepless is a bit mask of the machines that send no host-to-host heartbeats. Their groups must keep sending Raft
+	// heartbeats even when idle.
 	Sleepless uint
-	// Fills makes the first group write large commands. To free old segments, the shared log must then copy the other
-	// groups' entries to new ones.
+	// Fills makes the first group write large commands, to fill the log that all groups share. That tests garbage
+	// collection, which must copy the other groups' entries out of old segments.
 	Fills bool
 	// Gap is the mean time between the faults that are specific to machines with several groups, such as a full shared
 	// log.
@@ -58,13 +58,14 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.Limits.HeartbeatInterval, w.Limits.SuspicionTimeout = w.Heartbeat, 3*w.Heartbeat
 	rarer := time.Duration(groups * r.Number(1, 8))
 	for c := range Classes {
-		// Don't make backup restores and extra snapshots rarer. Each affects only one group, which has few entries.
+		// Make each kind of fault rarer, except backup restores and unscheduled snapshots. Those two affect only one
+		// group, not the whole machine.
 		if c != Restore && c != Snap {
 			w.Gap[c] *= rarer
 		}
 	}
-	// Raise the probability of snapshot damage. It is injected only when a member restarts, and crashes were just made
-	// rarer.
+	// Snapshot damage is injected only when a member restarts. Raise its probability to make up for the lower crash
+	// rate set above.
 	w.Rate[Damage] = max(w.Rate[Damage], 0.3)
 	for _, c := range []Class{Delay, Duplicate, SlowApply} {
 		w.Span[c] = min(w.Span[c], 4*w.Election)
@@ -76,7 +77,8 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.SegmentBytes = r.Number(2048, 3072)
 }
 
-// drawTenant draws the parameters that a group does not share with others. Most groups are idle most of the time.
+// drawTenant randomly chooses the size and workload of one of several groups that share machines. Most groups are idle
+// most of the time.
 func (w *Swarm) drawTenant(r *Stream, machines int, fills bool) {
 	w.Members = [...]int{1, 2, 3, 3, 3, 3, 3, machines, machines, machines}[r.Pick(10)]
 	w.Clients, w.Visitors, w.Watcher = r.Pick(3), r.Pick(8)/7, false

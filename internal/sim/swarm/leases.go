@@ -2,7 +2,7 @@ package swarm
 
 import "time"
 
-// Leases holds the parameters that a seed draws for leases, and for other reads that depend on one member's clock.
+// Leases holds a run's random parameters for leader leases and for reads with bounded staleness.
 type Leases struct {
 	// On makes clients use lease reads and reads with bounded staleness, in addition to read index reads.
 	On       bool
@@ -14,9 +14,9 @@ type Leases struct {
 
 // ClockDrift is the fraction by which simulated leaders shorten their leases to allow for clock errors.
 //
-// A lease is thus 0.6 election timeouts long. An undetected suspension can extend it by half of ClockDrift, to 0.8. On
-// the slowest simulated clock that takes 0.8/0.9 = 0.89 real election timeouts. This is safe, because even on the
-// fastest clock a follower refuses to vote for 1/1.1 = 0.91.
+// The value makes a lease end before any follower may vote again. With an election timeout of T, a lease lasts 0.6T,
+// plus up to 0.2T if the machine is suspended without noticing. If the leader's clock is 10% slow, that is 0.89T of
+// real time. A follower refuses to vote for T, which is still 0.91T of real time if its clock is 10% fast.
 const ClockDrift = 0.4
 
 func (w *Swarm) drawLeases(r *Stream) {

@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Membership holds the parameters that a seed draws for membership changes and leadership transfers.
+// Membership holds a run's random parameters for membership changes and leadership transfers.
 type Membership struct {
 	Changes  bool          // the operator makes requests in this run
 	Spares   int           // machines outside the first configuration
@@ -19,7 +19,9 @@ type Membership struct {
 	// to the leader. Other requests are submitted directly.
 	Users     float64
 	Transfers float64 // probability that a request is a transfer of leadership
-	Sense     float64 // probability that an edit makes sense for the configuration
+	// Sense is the probability that a random membership change targets a suitable peer, such as a learner for a
+	// promotion.
+	Sense float64
 	// Moves is the probability that a machine really moves when a membership change assigns it a new address.
 	Moves      float64
 	Priorities bool
@@ -75,8 +77,8 @@ func (w *Swarm) Priority(draw *Stream) int {
 	return p
 }
 
-// Edits draws up to three edits of a configuration. Most make sense; some contradict the
-// configuration or each other. The pool has all machines, each with its true address.
+// Edits returns a random membership change for c, made of up to three operations such as adding or removing a peer.
+// Some changes are deliberately invalid. pool lists all machines with their current addresses.
 func (w *Swarm) Edits(draw *Stream, c *raft.Configuration, pool []raft.Peer) []message.Edit {
 	n := [...]int{1, 1, 1, 2, 2, 3}[draw.Pick(6)]
 	var edits []message.Edit

@@ -39,8 +39,8 @@ const (
 	Stall        // a write takes 1 to 20 election timeouts
 	WriteError   // a write fails and stops the member, or a read of old entries fails
 	SlowApply    // the state machine takes long
-	// The faults from Corrupt to BadBackup occur only in runs that take snapshots. Runs with witnesses may have Lag
-	// regardless.
+	// The snapshot-related faults start here and end with BadBackup. They occur only in runs that take snapshots,
+	// except that Lag also occurs in runs with witnesses.
 	Corrupt       // a byte of a chunk of a snapshot, or of the request for it, changes on its way
 	WrongReply    // a snapshot request gets the reply to another request
 	SnapshotError // a file operation fails while a snapshot is taken or installed
@@ -52,28 +52,29 @@ const (
 	CrashInSnapshot // power loss while a snapshot is taken, installed, published or removed
 	Restore         // an older backup is restored into the group
 	BadBackup       // the backup is damaged, and nobody has verified it
-	// The faults from here on also occur in runs without snapshots.
-	Break   // a connection ends although both processes live
-	Noticed // a process dies, and its peers notice that the connections end
+	Break           // a connection ends although both processes live
+	// Noticed makes a process's death visible to its peers, by closing its connections.
+	Noticed
 	// Lane blocks one kind of traffic on a link: entries, control messages or snapshot transfers.
 	Lane
 	Hang // a state machine does not return until the member restarts
 	// LoseDisk restarts a member with an empty data directory, or with an older copy, if the others are a quorum.
 	LoseDisk
-	// Suspend and SetClock occur only in runs that use leases.
+	// The two clock faults, Suspend and SetClock, are injected only in runs that use leader leases.
 	Suspend  // a machine is suspended: its monotonic clock stands still, and the wall clock does not
 	SetClock // a wall clock is set forward or back
 	// Tune changes the timeouts and the snapshot policy of running members.
 	Tune
 	Away // a voter is cut off until the faults end, and misses membership changes
-	// The faults from DeadLink to DeadMember spare a majority, and last until the simulator repairs the cluster.
+	// The faults named Dead... last until the simulator repairs the cluster. They always leave a majority of the voters
+	// healthy.
 	DeadLink // a link delivers nothing in one direction
 	DeadLane // a link drops only entries, or only control messages, in one direction
 	// DeadDisk makes every write to a member's log hang.
 	DeadDisk
 	DeadMachine // a state machine does not return
 	DeadMember  // a member is switched off
-	// A simulated attacker sends forged messages until the run ends.
+	// Forged is a message from a simulated attacker. Unlike other faults, these continue until the run ends.
 	Forged  // a false message
 	Classes // the number of classes
 )
@@ -93,8 +94,8 @@ func (c Class) String() string {
 // Lasting reports whether the fault lasts until the cluster heals.
 func (c Class) Lasting() bool { return c >= DeadLink }
 
-// Swarm holds all parameters that a seed draws before its run. Varying them between runs (swarm testing) finds
-// defects that constant fault rates miss.
+// Swarm holds the parameters of one simulation run, which are derived from its random seed. Varying them between runs
+// (swarm testing) finds bugs that constant fault rates miss.
 type Swarm struct {
 	Members int // number of initial voters
 	Clients int
@@ -104,8 +105,9 @@ type Swarm struct {
 	Election  time.Duration
 	Heartbeat time.Duration
 
-	On   [Classes]bool    // which faults may happen
-	Rate [Classes]float64 // probability, for faults of single messages and writes
+	On [Classes]bool // which faults may happen
+	// Rate is, for each class of fault, the probability that it hits a single message or disk operation.
+	Rate [Classes]float64
 	// Gap is the mean time between two faults of a class, for faults that a timer triggers, such as partitions and
 	// crashes.
 	Gap [Classes]time.Duration
@@ -354,9 +356,9 @@ func (w *Swarm) drawVisitors(r *Stream) {
 	}
 }
 
-// drawLinks makes the links of one seed out of eight slow, and that seed's clients busy enough to fill the links. The
-// slowest links carry four heartbeats in a heartbeat interval. Some queues hold less than a replication window, so that
-// messages are lost. Other queues hold so much that messages are late and seem lost.
+// drawLinks limits the network bandwidth in about one run of eight, and adds enough client load to saturate it. The
+// slowest links carry only four heartbeats per heartbeat interval. The size of a link's queue is random too: small
+// queues drop messages, and large ones delay messages until they seem lost.
 func (w *Swarm) drawLinks(r *Stream) {
 	slow, faster, queue := r.Chance(0.12), r.Unit(), r.Unit()
 	if !slow {

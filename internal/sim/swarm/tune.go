@@ -1,7 +1,7 @@
 package swarm
 
-// MostTuned is the largest factor by which the Tune fault lengthens a running member's timeouts. That fault never
-// shortens the timeouts that trigger elections, because the check for premature elections uses their initial values.
+// MostTuned is the largest factor by which the simulator raises a running member's timeouts. It never lowers election
+// timeouts below their initial values, because the check for premature elections relies on those values.
 const MostTuned = 3
 
 func (w *Swarm) drawTuning(r *Stream) {

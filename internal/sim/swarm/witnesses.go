@@ -6,24 +6,25 @@ import "github.com/jraft-go/jraft/raft"
 // a witness's log is set separately, in Swarm.Limits.CatchUpBytes.
 type Witnesses struct {
 	Machines uint // bit mask of the machines that start as witnesses
-	// Aimed is the probability that a random membership change is turned into one that adds a spare witness or regular
-	// voter, and removes a voter of the same kind if there is one.
+	// Aimed is the probability that a membership change replaces a voter with a spare machine of the same kind, witness
+	// or regular, instead of being fully random. If there is no voter of that kind, the spare is only added.
 	Aimed float64
 	// Mistaken is the probability that the operator confuses a witness with a regular member, when adding a machine or
 	// restarting it with an empty disk.
 	Mistaken float64
 }
 
-// On reports whether the seed has witnesses.
+// On reports whether any machine in this run starts as a witness.
 func (x *Witnesses) On() bool { return x.Machines != 0 }
 
 const witnessStream = 258
 
-// HasWitnesses reports whether the run with this seed should have witnesses, which [Swarm.DrawWitnesses] then adds.
+// HasWitnesses reports whether the simulation with this random seed should include witnesses. If so, call
+// [Swarm.DrawWitnesses] to add them.
 func HasWitnesses(seed uint64) bool { return NewStream(seed, witnessStream).Chance(0.19) }
 
-// DrawWitnesses turns the group into one with a witness: two, three or four full voters, and a
-// witness that is among the first voters or waits to be added.
+// DrawWitnesses changes the run's parameters so that the group has two to four regular voters and a witness. The
+// witness is either an initial voter, or a spare machine that may be added later.
 func (w *Swarm) DrawWitnesses(seed uint64) {
 	r, m := NewStream(seed, witnessStream+1), &w.Membership
 	w.Members = [...]int{2, 2, 2, 2, 3, 4, 4}[r.Pick(7)]
@@ -42,8 +43,8 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 		lag, lose := r.Chance(0.5), r.Chance(0.3)
 		w.On[Lag], w.On[LoseDisk] = w.On[Lag] || lag, w.On[LoseDisk] || lose
 	}
-	// Sometimes give the witness's log a small size limit. A log measures its size with a granularity of 256 KiB, so
-	// such runs also need large commands to reach the limit.
+	// Sometimes give the witness's log a small size limit, to test a full log. Such runs also need large commands,
+	// because a log measures its size only in steps of 256 KiB.
 	small, limit := r.Chance(0.3), r.Number(1<<10, 128<<10)
 	if small {
 		w.Limits.CatchUpBytes = int64(limit)
@@ -54,7 +55,8 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 	}
 }
 
-// Kind returns the default priority of a machine: raft.Witness for a witness, and otherwise 0.
+// Kind returns the raft.Peer.Priority for a new machine: the special value raft.Witness, which marks a peer as a
+// witness, or 0 for a regular member.
 func Kind(witness bool) int {
 	if witness {
 		return raft.Witness
