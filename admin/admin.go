@@ -48,7 +48,7 @@ func WithReady(f func() error) Option {
 	return func(h *handler) { h.ready = f }
 }
 
-// Handler returns the operations of a member. Mount it below a path of your choice with
+// Handler returns the admin HTTP API of a member. Mount it below a path of your choice with
 // [http.StripPrefix]. Changes may be sent to any voter: it need not be the leader.
 //
 //	GET  /          a web page that shows the group, with buttons for changes
@@ -58,7 +58,7 @@ func WithReady(f func() error) Option {
 //	                that is up to date passes, too
 //	GET  /status    what the member knows about itself and its group. With read=true also how long
 //	                a linearizable read takes
-//	GET  /members   who is a member; from the leader also how far everybody is
+//	GET  /members   the members; the leader also reports each member's replication progress
 //	POST /members   changes the members, all at once: add=ID=HOST:PORT, learner=ID=HOST:PORT,
 //	                promote=ID, demote=ID, remove=ID, addr=ID=HOST:PORT, priority=ID=NUMBER.
 //	                replace=ID=HOST:PORT names all voters, learner all learners; others are removed.
@@ -72,14 +72,14 @@ func WithReady(f func() error) Option {
 //	POST /backup/done
 //	                records in this member's [node.Metrics] that a good backup has just been stored
 //	POST /restore   replaces the state of the whole group with the backup in the body, which
-//	                may be compressed with gzip. With hold=true the group is then held: it rings
+//	                may be compressed with gzip. With hold=true the group's side effects are then paused: it fires
 //	                no alarm, delivers no event and runs no background work
-//	POST /release   lets a held group act
+//	POST /release   resumes the side effects that hold=true has paused
 //
-// Parameters may stand in the URL or, except for /restore, in a form. A POST returns when the
+// Parameters may be given in the URL or, except for /restore, in a form. A POST returns when the
 // change is complete. It takes an hour at most, or as long as timeout=30s says, whatever the time
 // limits of the [http.Server] are. It fails after five seconds if no leader is known. If the client
-// closes the connection, the change is called off if that is still possible.
+// closes the connection, the change is canceled if that is still possible.
 //
 // Responses are JSON, apart from backups. Those of failed requests say what happened, whether
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
@@ -218,7 +218,9 @@ func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, e
 	if err != nil {
 		return 0, err
 	}
-	if n != nil { // accept group=ID, so that one request works for both Handler and HostHandler
+	// Accept the parameter group=ID if it names this member's group. HostHandler needs that parameter, and clients
+	// should be able to send the same request to either kind of handler.
+	if n != nil {
 		own := n.Status().Group
 		for _, g := range r.Form["group"] {
 			if g != string(own) {
@@ -247,7 +249,8 @@ func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, e
 // request's whole timeout.
 func (h *handler) awaitLeader(ctx context.Context) error {
 	if h.node.Status().Removed {
-		return nil // the change itself fails at once on a removed member, and says why
+		// Don't wait on a removed member. The requested operation will fail at once, with an error that says why.
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()

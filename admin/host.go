@@ -11,14 +11,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// HostHandler returns the operations of a [node.Host]. With group=ID in the URL, every route of
+// HostHandler returns the admin HTTP API of a [node.Host]. With group=ID in the URL, every route of
 // [Handler] works on that group, with the same options. The status is 404 if the Host does not have
 // the group, and 503 if it has not started it. Without a group the routes are about the process:
 //
 //	GET  /         a web page that shows all groups, and opens one
 //	GET  /healthz  200 unless the whole Host has failed, or its listener is gone
 //	GET  /readyz   200 while the Host is ready, see [node.HostHealth]; otherwise 503
-//	GET  /status   how many groups run, lead and sleep, and the Host's verdict
+//	GET  /status   how many groups run, lead and sleep (are quiescent), and the Host's overall health
 //	GET  /groups   the groups by id, each with its state, leader, members and problems. Filters:
 //	               prefix=TEXT, state=STATE (may be repeated), leader=ID, member=ID. A page has
 //	               limit=N groups, 1000 by default; pass its "next" as after=ID to get the next.
@@ -31,8 +31,8 @@ import (
 //
 // The routes below /placement serve package placement, see [WithReplicas].
 //
-// No GET wakes a sleeping group, except its own /readyz and /status with read=true. The function of
-// [WithAuthorize] finds the group in r.URL.Query().Get("group"); it is never taken from elsewhere.
+// A GET does not wake a sleeping group, except for that group's /readyz, and its /status with read=true. A function
+// passed to [WithAuthorize] can rely on r.URL.Query().Get("group"), because the group is never taken from elsewhere.
 func HostHandler(host *node.Host, opts ...Option) http.Handler {
 	h := &hostHandler{handler: *newHandler(nil, opts), host: host}
 	mux := h.hostMux()
@@ -59,13 +59,17 @@ func (h *hostHandler) hostMux() *http.ServeMux {
 }
 
 type hostHandler struct {
-	handler   // its node is nil
-	host      *node.Host
-	clustered bool // see [ClusterHandler]
+	// handler holds the options that all groups share. Its node field is nil; byGroup sets it on a copy for each
+	// request.
+	handler
+	host *node.Host
+	// clustered is true if this handler was created by [ClusterHandler].
+	clustered bool
 }
 
-// byGroup passes a request to the group in its query, or else to own, which may be nil. The group ID is not in the
-// path, because browsers and proxies would resolve a group named "..".
+// byGroup returns a handler that routes each request to the group named by the query parameter "group". A request
+// without that parameter goes to the Host-wide handler, own, or fails if own is nil. The group ID is not in the path,
+// because browsers and proxies would treat a group named ".." as the parent directory.
 func (h *hostHandler) byGroup(pattern string, own http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		query, err := url.ParseQuery(r.URL.RawQuery)

@@ -9,12 +9,14 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
-// A member can't know whether a backup that it has sent was stored and verified, so the client reports that.
+// This file implements POST /backup/done, with which a client reports that it has stored and verified a backup. The
+// member that sent the backup has no other way to know.
 
 func (h *handler) backupDone(context.Context, http.ResponseWriter, *http.Request) (any, error) {
 	last := bridge.LastBackupOf(h.node)
 	if last == nil {
-		// The backup of one group must not hide that a Host's other groups have none.
+		// This group is one of many in a Host, which stores a single backup time for all of them. Record nothing, or
+		// the other groups would appear to be backed up too.
 		return adminjson.Done{}, nil
 	}
 	return adminjson.Done{Done: true}, last.Record(time.Now())
