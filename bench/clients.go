@@ -23,15 +23,17 @@ import (
 // clientsID is the ID of the process that runs the clients, for systems whose members are servers.
 const clientsID = "clients"
 
-// clients is the system that runs in the clients' process. It sends requests to the servers round-robin, as a load
-// balancer or etcd's client does. Package client chooses the server itself, and is the only client that retries.
+// clients generates load for the key-value servers, from a separate process. It sends requests to the servers
+// round-robin, as a load balancer or etcd's client does, and does not retry. The exception is a benchmark of package
+// client, which chooses servers and retries by itself.
 type clients struct {
-	system  string
-	servers map[string]store // by id
+	system string
+	// servers maps each server's ID to a client for that server.
+	servers map[string]store
 	next    atomic.Uint64
 	logOnce sync.Once
 
-	// prepare sets the following fields for each load.
+	// The following fields describe the current workload. They are set by clients.prepare.
 	targets []store
 	keys    int
 	keyed   bool

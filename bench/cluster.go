@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/internal/netproxy"
 )
 
-// cluster is three processes of one system.
+// cluster is a three-member group of one of the benchmarked implementations. Each member is a child process.
 type cluster struct {
 	system  string
 	members []*process
 	peers   []peer
 	network *netproxy.Network
 
-	// clients is the process that runs the clients if the members are servers. Otherwise it is nil, and the clients
-	// run in a member's process.
+	// clients is the separate process that generates the load when key-value servers are benchmarked. It is nil when a
+	// library is benchmarked, because a member's own process then generates the load.
 	clients *process
 	keys    int
 }
@@ -35,7 +35,8 @@ func startCluster(system string, o options) (*cluster, error) {
 		c.peers = append(c.peers, p)
 	}
 	var err error
-	// All members listen by now. The first member of ideal connects to the others when it starts.
+	// Start the members only now that all of them are listening. In the reference implementation "ideal", the first
+	// member connects to the others as soon as it starts.
 	for i := 0; err == nil && i < members; i++ {
 		err = c.start(i, o)
 	}
@@ -51,14 +52,14 @@ func startCluster(system string, o options) (*cluster, error) {
 	return c, nil
 }
 
-// start starts a member in its process.
+// start asks an already launched child process to start its Raft member.
 func (c *cluster) start(member int, o options) error {
 	r := request{Op: opStart, Peers: c.peers, Leases: o.leases, Bytes: o.limit}
 	_, err := c.members[member].ask(r)
 	return err
 }
 
-// relaunch starts a member that has ended in a new process, at the same address.
+// relaunch restarts a member whose process has exited. The new process listens at the same address.
 func (c *cluster) relaunch(member int, o options) error {
 	old := c.members[member]
 	p, err := startMember(c.system, old.id, o, "-addr", old.addr)
@@ -69,8 +70,8 @@ func (c *cluster) relaunch(member int, o options) error {
 	return c.start(member, o)
 }
 
-// launch starts the process of one more member, and may put a proxy in front of it. The parameter there is the proxy's
-// delay for data sent to the member, and back is its delay for the member's responses.
+// launch starts the process of one more member. To simulate latency or limited bandwidth, it puts a proxy in front of
+// the member. The two durations are the one-way delays to the member and from it.
 func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 	p, err := startMember(c.system, fmt.Sprintf("n%d", len(c.members)+1), o)
 	if err != nil {
@@ -116,8 +117,9 @@ func (c *cluster) leader() (*process, error) {
 
 const tries = 3
 
-// run measures a cell, and retries if the measurement fails, as it does when the leader changes. It does not retry a
-// timeline, because the longest pauses cause elections, and a retry would hide those pauses.
+// run measures one workload, and retries if the measurement fails, as it does when the leader changes. With the
+// -timeline flag, which reports latency over time, it does not retry: the longest pauses cause elections, so a retry
+// would hide them.
 func (c *cluster) run(one cell, o options) (m measurement, err error) {
 	for range tries {
 		var p *process

@@ -17,12 +17,13 @@ const (
 
 // commandPool hands out prepared commands in turn, so that making them is not measured.
 type commandPool struct {
-	// commands has far more bytes than a compressor can remember.
+	// commands is far larger in total than a compressor's window, so reusing the commands does not improve compression.
 	commands [8192][]byte
 	taken    atomic.Uint32
 }
 
-// commandPools has the commands for each kind of load that needs them. Both kinds have the same sizes.
+// commandPools has the prepared commands for the JSON workload and for the random workload. The random commands have
+// the same sizes as the JSON commands.
 var commandPools = map[string]func() *commandPool{
 	kindJSON: sync.OnceValue(newOrders),
 	kindRandom: sync.OnceValue(func() *commandPool {

@@ -16,7 +16,8 @@ var compressionLinks = []struct {
 	bytesPerSecond int
 }{{"10 Mbit/s", 10_000_000 / 8}, {"loopback", 0}}
 
-// runCompression measures the first system without and with compression, on each link and with each kind of command.
+// runCompression compares performance with compression off and on, for each network speed and each kind of command. It
+// uses only the first implementation in the -systems flag.
 func runCompression(o options, out, progress io.Writer) error {
 	off := o.systems[0]
 	on := off + suffixDeflate
@@ -49,7 +50,8 @@ func runCompression(o options, out, progress io.Writer) error {
 	return section{name: "compression", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}.show(o, out)
 }
 
-// measureLink starts a group of each system, measures the groups in interleaved rounds, and removes their data.
+// measureLink starts one Raft group for each implementation in o.systems, with the bandwidth limit in o. It measures
+// the groups alternately for several rounds, and then removes their data.
 func measureLink(o options) (all []measurement, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func (s *etcdServer) start(peers []peer) error {
 		"--cert-file", in("tls.crt"), "--key-file", in("tls.key"),
 		"--peer-cert-file", in("tls.crt"), "--peer-key-file", in("tls.key"),
 		"--peer-trusted-ca-file", in("ca.crt"), "--peer-client-cert-auth")
-	// Later versions serve gRPC faster if HTTP has a port of its own.
+	// Newer etcd versions serve gRPC faster if HTTP has a separate port, so pass this flag if etcd supports it.
 	const ownPort = "--listen-client-http-urls"
 	help, _ := exec.Command(s.program, "--help").CombinedOutput() // the exit status differs by version
 	if s.url = url(s.self, portClients); strings.Contains(string(help), ownPort) {

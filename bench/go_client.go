@@ -27,7 +27,8 @@ func newClientStore(servers []peer) (store, error) {
 	return clientStore{httpStore{url: "/kv/", client: &http.Client{Transport: t}}}, err
 }
 
-// put lets package client generate the idempotency key if the write needs a key, because that is how programs use it.
+// put stores a value. A non-empty idempotencyKey only indicates that the write needs such a key. Package client
+// generates the actual key, as it does in real programs.
 func (s clientStore) put(key string, value []byte, idempotencyKey string) error {
 	s.withoutKeys = idempotencyKey == ""
 	return s.httpStore.put(key, value, "")

@@ -112,7 +112,7 @@ func newKVServer(o memberOptions) (system, error) {
 	return &kvServer{server: server{addr: o.addr}, program: newKVProgram(kvOptions(o.system)...)}, nil
 }
 
-// manyKeys makes room for the idempotency keys of clients that write as fast as they can.
+// manyKeys enlarges the service's table of idempotency keys, so that clients that write at full speed don't fill it.
 var manyKeys = typed.KeyLimits(time.Minute, 1<<22, 0)
 
 func (s *kvServer) start(peers []peer) error {
@@ -122,7 +122,8 @@ func (s *kvServer) start(peers []peer) error {
 	}
 	flags := flag.NewFlagSet(benchCluster, flag.ContinueOnError)
 	config := service.Flags(flags, service.Config{Name: benchCluster, Node: node.Options{
-		Bootstrap: node.BootstrapIfEmpty, // instead of "raftctl bootstrap"
+		// Form the group automatically, without waiting for an operator to run "raftctl bootstrap".
+		Bootstrap: node.BootstrapIfEmpty,
 		Logger:    slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 	}})
 	if err := flags.Parse([]string{

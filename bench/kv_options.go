@@ -4,7 +4,7 @@ package main
 
 import "github.com/jraft-go/jraft/typed"
 
-// kvOptions returns the options with which the named system runs the key-value service.
+// kvOptions returns the options for the named variant of the benchmark's key-value service.
 func kvOptions(system string) []typed.Option {
 	switch system {
 	case nameServiceSustain:

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// load runs the clients of a cell, in a member's process.
+// load is a running workload: a set of client goroutines, and their measurements.
 type load struct {
 	cell    cell
 	system  system
@@ -42,7 +42,8 @@ type client struct {
 	err     error // why the client stopped
 }
 
-// errCounted is a failed request that is counted in the result. Any other error ends the measurement.
+// errCounted marks a request failure that is only counted, while the measurement continues. Any other error ends the
+// measurement.
 var errCounted = errors.New("the request has failed")
 
 func startLoad(s system, r request) *load {
@@ -132,13 +133,14 @@ func (l *load) ops() (n uint64) {
 	return n
 }
 
-// sample is what the clients have measured.
+// sample holds the throughput and the latencies of one measurement.
 type sample struct {
 	OpsPerSecond float64 `json:"ops_per_s"`
 	P50          float64 `json:"p50_us"`
 	P99          float64 `json:"p99_us"`
 	Max          float64 `json:"max_us,omitempty"` // the longest write
-	// ReadP50 and ReadP99 are set only for a mixed cell, whose P50 and P99 cover the writes.
+	// ReadP50 and ReadP99 are the read latencies of a workload that mixes reads and writes. P50 and P99 then cover only
+	// the writes. Other workloads leave these two fields zero.
 	ReadP50 float64 `json:"read_p50_us,omitempty"`
 	ReadP99 float64 `json:"read_p99_us,omitempty"`
 }
@@ -175,8 +177,9 @@ func (l *load) measure(d time.Duration) (sample, error) {
 	return s, nil
 }
 
-// awaitSample prolongs a measurement until at least one request has begun and ended within it, because a disk stall
-// may outlast a short measurement. The first request that each client completes may have begun earlier.
+// awaitSample prolongs a measurement until at least one request has begun and ended within it, because a disk stall may
+// outlast a short measurement. Each client may have had one request in flight at the start, so awaitSample waits for
+// more completed requests than there are clients.
 func (l *load) awaitSample(before uint64, step time.Duration) {
 	giveUp := time.After(10 * time.Second)
 	for l.ops()-before <= uint64(len(l.clients)) {

@@ -109,8 +109,8 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	return writeTable(out, all)
 }
 
-// measureAll starts the systems, measures all rounds, and stops them again. It must stop them, because even idle
-// members would make the report describe the machine as busy.
+// measureAll starts a cluster of each implementation, measures all rounds, and stops the clusters. They must be stopped
+// before the report samples the machine's background load, because even idle members use CPU time.
 func measureAll(o options, out, progress io.Writer) (all []measurement, err error) {
 	var clusters []*cluster
 	defer func() {
@@ -167,9 +167,9 @@ func openLines(o options, out io.Writer) (*json.Encoder, func() error, error) {
 	return json.NewEncoder(f), f.Close, nil
 }
 
-// measureRound measures the machine's limits, and then the cells. It measures a cell in all systems before it starts
-// the next cell, so that a disturbance affects all systems alike. It shuffles the order of the systems, because a
-// measurement also depends on what ran before it.
+// measureRound measures the machine's raw performance, and then each workload. It runs a workload on all
+// implementations before it starts the next workload, so that a disturbance affects them alike. It shuffles the order
+// of the implementations, because a measurement also depends on what ran before it.
 func measureRound(
 	o options, clusters []*cluster, round int, lines *json.Encoder,
 ) (all []measurement, err error) {

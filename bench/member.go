@@ -27,63 +27,82 @@ type request struct {
 	Timeline bool `json:"timeline,omitempty"`
 	// Forward, in opLoad and opMeasure, allows the member to be a follower, which forwards the load.
 	Forward bool `json:"forward,omitempty"`
-	// Spread, in opLoad, is the time within which the clients start. In lockstep they would all share one round trip.
+	// Spread, in opLoad, is the period over which the starts of the clients are staggered. Clients that started
+	// together would stay in lockstep, and all their requests would share one round trip.
 	Spread time.Duration `json:"spread,omitempty"`
 	// Leases, in opStart, runs jraft with LeaseReads.
 	Leases bool `json:"leases,omitempty"`
 	// Pause, in opLoad, is how long each client waits between two requests.
 	Pause time.Duration `json:"pause,omitempty"`
-	// Count is the number of commands or keys for opFill. For opLoad, it is the number of keys that the clients of
-	// servers use.
+	// Count is the number of commands or keys that opFill writes. For opLoad on a key-value server, it is the number of
+	// distinct keys that the clients use.
 	Count int `json:"count,omitempty"`
-	// Bytes is the size of the state for opGrow. For opStart, it is a bulkMember's node.SnapshotPolicy.BytesPerSecond.
+	// Bytes is the size of the state to create for opGrow. For opStart and opTune, it is the rate limit of snapshot
+	// transfers, in bytes per second.
 	Bytes int64 `json:"bytes,omitempty"`
 }
 
 const (
-	opStart   = "start"
-	opState   = "state"
-	opLoad    = "load"    // starts the clients, and answers once they are warm
-	opRecord  = "record"  // starts recording latencies before opMeasure
-	opMeasure = "measure" // stops the clients, and answers with the sample
+	opStart = "start"
+	opState = "state"
+	// opLoad starts the clients, and responds after the warm-up time.
+	opLoad   = "load"
+	opRecord = "record" // starts recording latencies before opMeasure
+	// opMeasure measures the running clients, stops them, and returns their throughput and latencies.
+	opMeasure = "measure"
 	opUsage   = "usage"
-	opPeak    = "peak"   // see memoryWatch
-	opFlood   = "flood"  // see jraft.flood
-	opAlone   = "alone"  // see jraft.alone
-	opAdd     = "add"    // see jraft.add
-	opCensus  = "census" // see sharded.census
-	opWeigh   = "weigh"
-	opTrickle = "trickle" // see sharded.trickle
-	opSweep   = "sweep"   // see sharded.sweep
-	opPress   = "press"   // see sharded.press
-	opStop    = "stop"
+	// opPeak returns the peak memory use since the previous opPeak.
+	opPeak = "peak"
+	// opFlood submits commands at a fixed rate, without waiting for their results.
+	opFlood = "flood"
+	// opAlone runs a single client, which retries commands that are rejected with raft.ErrBusy.
+	opAlone = "alone"
+	// opAdd measures how long it takes to add a voter under load.
+	opAdd = "add"
+	// opCensus records which groups the process leads.
+	opCensus = "census"
+	opWeigh  = "weigh"
+	// opTrickle writes to random groups at a low, fixed rate.
+	opTrickle = "trickle"
+	// opSweep writes once to every group.
+	opSweep = "sweep"
+	// opPress puts load on just one of the process's groups.
+	opPress = "press"
+	opStop  = "stop"
 
 	opStatus   = "status" // answers with answer.Replica
 	opSnapshot = "snapshot"
 	opFill     = "fill"
-	opGrow     = "grow" // see bulk
-	opSum      = "sum"
-	opVerify   = "verify"
-	opPin      = "pin" // times Snapshot of the state machine; no command may run meanwhile
+	// opGrow creates a large state: a file of random bytes on every member.
+	opGrow   = "grow"
+	opSum    = "sum"
+	opVerify = "verify"
+	// opPin measures how long the state machine's Snapshot method takes. No command may run meanwhile.
+	opPin = "pin"
 
-	// opTune sets Snapshot.BytesPerSecond to request.Bytes, and makes the member keep no trailing entries.
+	// opTune sets the rate limit of snapshot transfers to request.Bytes. It also sets Snapshot.TrailingEntries so that
+	// compaction keeps no extra log entries behind a snapshot.
 	opTune = "tune"
 )
 
 func unknown(r request) error { return fmt.Errorf("unknown request %q", r.Op) }
 
-// replica is the progress of a member of this library.
+// replica is the status that a jraft member reports to the benchmark, mainly its log and snapshot progress.
 type replica struct {
 	Last, Applied uint64
 	Snapshot      uint64 // the last index of the newest snapshot
-	Bytes         int64  // the size of that snapshot
-	Arrived       int64  // the bytes received of the snapshot that is being installed
-	Restored      uint64 // the last index of the latest restored snapshot
-	NoVote        int    // the number of voters that have lost their log
-	Elections     uint64 // the elections in which the member was a candidate
+	// Bytes is the size of the newest snapshot.
+	Bytes int64
+	// Arrived is how many bytes of an incoming snapshot have been received so far.
+	Arrived  int64
+	Restored uint64 // the last index of the latest restored snapshot
+	// NoVote is the number of voters that have lost their log, and so may not vote until they have caught up.
+	NoVote    int
+	Elections uint64 // the elections in which the member was a candidate
 
-	Sum    uint32 // for opSum, the checksum of the state
-	Agreed int    // for opVerify, the number of members that agree
+	Sum uint32 // for opSum, the checksum of the state
+	// Agreed is the number of members whose states were equal when opVerify compared them.
+	Agreed int
 }
 
 // answer is a process's response to a request. It is one line of JSON on standard output.
@@ -94,19 +113,23 @@ type answer struct {
 	Sample sample `json:"sample"`
 	Usage  usage  `json:"usage"`
 
-	// Digest, Written and Unknown answer opState. They count the writes that this member's clients have sent since it
-	// started.
+	// Digest, Written and Unknown are set in the response to opState. Digest summarizes the applied commands. Written
+	// and Unknown count the writes that this member's clients have sent since it started.
 	Digest  *digest `json:"digest,omitempty"` // nil if the system has no state machine
 	Written uint64  `json:"written,omitempty"`
-	Unknown uint64  `json:"unknown,omitempty"` // failed, but may have been written
+	// Unknown counts the writes that returned an error, but may have been applied.
+	Unknown uint64 `json:"unknown,omitempty"`
 
 	Timeline []slot        `json:"timeline,omitempty"` // answers opMeasure
 	Took     time.Duration `json:"took,omitempty"`     // answers opAdd and opPin
-	Attempts attempts      `json:"attempts,omitzero"`  // answers opStatus in the clients' process of -sustain
-	Replica  replica       `json:"replica,omitzero"`
-	Hosted   hosted        `json:"hosted,omitzero"` // see sharded.do
+	// Attempts counts failed HTTP attempts. Only the client process of the -sustain benchmark sets it, in response to
+	// opStatus.
+	Attempts attempts `json:"attempts,omitzero"`
+	Replica  replica  `json:"replica,omitzero"`
+	// Hosted holds the results of a process that runs many groups, in the -groups benchmark.
+	Hosted hosted `json:"hosted,omitzero"`
 
-	// The following fields are mainly for -overload.
+	// The following fields are mainly used by the overload benchmark (flag -overload).
 	Term    uint64   `json:"term,omitempty"`    // answers opState and opStatus
 	Peak    peak     `json:"peak,omitzero"`     // answers opPeak
 	Flooded flooded  `json:"flooded,omitzero"`  // answers opFlood
@@ -122,7 +145,7 @@ type memberOptions struct {
 	etcd                   string // the path of etcd's server program
 }
 
-// member is a member's process.
+// member is the state of a child process, which runs one member and executes the benchmark's requests.
 type member struct {
 	options memberOptions
 	system  system
@@ -196,7 +219,8 @@ func (m *member) do(r request) (a answer, err error) {
 		a.Timeline = m.load.timeline.close()
 		m.note()
 		if err == nil && !r.Forward && !m.system.leads() {
-			err = errNotLeader // part of the load was forwarded
+			// The member has lost leadership, and forwarded part of the load, so the measurement is invalid.
+			err = errNotLeader
 		}
 	case opUsage:
 		if s, ok := m.system.(*etcdServer); ok {

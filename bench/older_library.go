@@ -2,5 +2,6 @@
 
 package main
 
-// newKVServer fails in a build against a release that has no typed.Map.
+// newKVServer is a stub for builds against an old release of the library, which lacks the typed.Map that the key-value
+// service needs.
 func newKVServer(memberOptions) (system, error) { return nil, errOlder }

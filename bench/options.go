@@ -12,7 +12,6 @@ import (
 	"time"
 )
 
-// options are the command-line options.
 type options struct {
 	systems    []string
 	cells      []cell
@@ -148,8 +147,8 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"measured; default: as long as each library needs to fall asleep")
 }
 
-// complete records the command line for the report, and applies the selected report's defaults to the flags that were
-// not given.
+// complete records the command line, which the report shows. Then it sets each omitted flag to its default for the
+// selected kind of benchmark.
 func (o *options) complete(f *flag.FlagSet) error {
 	given := map[string]bool{}
 	o.command = "go run ."
@@ -178,7 +177,9 @@ func (o *options) complete(f *flag.FlagSet) error {
 	case o.groups != nil:
 		defaults = map[string]string{
 			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
-			"cells":   "128x4096", "time": "10s", "warm": "6s", // warm up for longer than any group stays on slow heartbeats
+			// Idle groups send heartbeats less often. The warm-up is long enough for all groups to return to the normal
+			// rate.
+			"cells": "128x4096", "time": "10s", "warm": "6s",
 		}
 	case o.servers:
 		defaults = map[string]string{

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// process is the process of a member.
+// process is the benchmark's handle on a child process, which it controls through standard input and output.
 type process struct {
 	id       string
 	command  *exec.Cmd
@@ -133,7 +133,8 @@ func (p *process) stop() error {
 // kill ends the process with SIGKILL.
 func (p *process) kill() error {
 	err := p.command.Process.Kill()
-	_ = p.end() // end only reports the kill signal
+	// Wait for the process to exit. The error would only say that it was killed.
+	_ = p.end()
 	return err
 }
 
@@ -156,7 +157,8 @@ func askAll(processes []*process, r request) ([]answer, error) {
 	})
 }
 
-// during runs a load in this process while step runs. It returns the load's sample, and how long the step took.
+// during makes process p generate the given load while the function step runs. It returns the measured throughput and
+// latencies, and the duration of the step.
 func (p *process) during(load request, step func() error) (sample, time.Duration, error) {
 	if _, err := p.askEach(load, request{Op: opRecord}); err != nil {
 		return sample{}, 0, err

@@ -25,12 +25,14 @@ var refillRates = [...]struct {
 // refill is the measurement of one empty member that catches up.
 type refill struct {
 	bytes int64
-	// received and caughtUp count from the start of the member's process.
+	// received is how long the member took to receive the snapshot, and caughtUp is how long it took to catch up fully.
+	// Both are measured from the start of its process.
 	received, caughtUp time.Duration
 	before, meanwhile  sample
 }
 
-// refillRows are the figures of a refill. The report shows the median of each.
+// refillRows defines the rows of the report on how an empty member catches up. Each row shows the median over all
+// rounds.
 var refillRows = []struct {
 	label, format string
 	value         func(refill) float64
@@ -70,7 +72,8 @@ func refillColumn(rounds ...refill) (column []figure) {
 	return column
 }
 
-// measureRefills refills a follower of a new service at each rate, in interleaved rounds, and removes the data.
+// measureRefills starts a service, and repeatedly erases a follower and measures how it catches up. Each round tries
+// every snapshot transfer rate in refillRates. The service's data is removed at the end.
 func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refill, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return all, err
@@ -88,7 +91,8 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 	if err := l.grow(); err != nil {
 		return all, err
 	}
-	// The log reaches back to the older of two snapshots. So after the second one, an empty member can't use the log.
+	// Take two snapshots, because the log is compacted only up to the second-newest snapshot. That forces an empty
+	// member to install a snapshot instead of replaying the log.
 	write, snapshot := request{Op: opFill, Count: 1, Cell: o.cells[0]}, request{Op: opSnapshot}
 	first, err := l.leader.askEach(request{Op: opTune}, snapshot, write, snapshot, request{Op: opStatus})
 	if err != nil {

@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// serverCells are what -servers measures.
+// serverCells lists the default workloads of the -servers benchmark, in the syntax of the -cells flag.
 const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 
-// serverSystems have their clients in a process of their own.
+// serverSystems lists the key-value servers that the -servers benchmark compares. Their clients run in a separate
+// process.
 var serverSystems = []string{nameServiceClient, nameServiceAtomic, nameService, nameServiceH2, nameEtcdServer}
 
 // isService reports whether a system is the typed service of kv.go.
@@ -19,7 +20,8 @@ func isService(system string) bool { return strings.HasPrefix(system, nameServic
 // startClients waits until all three servers are ready, and then starts the clients' process.
 func (c *cluster) startClients(o options) (err error) {
 	for _, p := range c.members {
-		if err == nil && c.system != nameEtcdServer { // etcd's clients wait by themselves
+		// Skip the wait for etcd, whose clients block until their server is ready.
+		if err == nil && c.system != nameEtcdServer {
 			_, err = p.await("the start", func(r replica) bool { return r.Applied > 0 })
 		}
 	}
@@ -44,7 +46,7 @@ func (c *cluster) fill(keys int) error {
 	return err
 }
 
-// fillOnLeader uses the service's own command for many keys, because clients would need minutes for millions of them.
+// fillOnLeader creates the keys with bulk commands on the leader, because millions of single puts would take minutes.
 // It returns when every member has the keys.
 func (c *cluster) fillOnLeader() error {
 	leader, err := c.leader()
@@ -88,7 +90,7 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 	return o, skipped
 }
 
-// compareServers is the report of -servers.
+// compareServers formats the measurements of the -servers benchmark as a section of the report.
 func compareServers(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, o.systems}
 	return section{name: "servers", text: strings.Join([]string{

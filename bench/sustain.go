@@ -14,7 +14,7 @@ import (
 // defaultKeyLimit is how many idempotency keys a group remembers by default.
 const defaultKeyLimit = 1 << 20
 
-// attempts counts what the clients of -sustain have retried.
+// attempts counts the failed HTTP attempts of the clients in the -sustain benchmark.
 type attempts struct {
 	Failed uint64
 	// RefusedKeys is the number of failed attempts that found the table of idempotency keys full.
@@ -55,8 +55,7 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	// No write may have failed, so c.agree requires that the members have applied exactly the acknowledged number of
-	// writes.
+	// Check that no write has failed, and that the members have applied exactly as many writes as were acknowledged.
 	if err := cmp.Or(sustained(sent.Unknown, tried.Attempts), c.agree()); err != nil {
 		return err
 	}
@@ -80,8 +79,8 @@ func sustained(failedWrites uint64, a attempts) error {
 	return fmt.Errorf("%d writes have failed, and %d attempts found the table of keys full", failedWrites, a.RefusedKeys)
 }
 
-// awaitWrites waits until the clients have completed the given number of writes. It gives up at the first refused key,
-// and if the clients make no progress.
+// awaitWrites waits until the clients have completed the given number of writes. It fails if the clients make no
+// progress, or if the service rejects a write because its table of idempotency keys is full.
 func (c *cluster) awaitWrites(writes uint64, progress io.Writer) error {
 	for done := uint64(0); done < writes; {
 		next := min(done+defaultKeyLimit/10, writes)
@@ -90,7 +89,8 @@ func (c *cluster) awaitWrites(writes uint64, progress io.Writer) error {
 			if err = cmp.Or(err, sustained(0, tried.Attempts)); err != nil {
 				return false, err
 			}
-			<-time.After(100 * time.Millisecond) // reading the usage stops the clients for a moment
+			// Poll slowly, because each request for resource usage briefly pauses the clients.
+			<-time.After(100 * time.Millisecond)
 			a, err := c.clients.ask(request{Op: opUsage})
 			done = a.Usage.Ops
 			return done >= next, err

@@ -12,7 +12,8 @@ import (
 	"sync/atomic"
 )
 
-// retryingClients is the system in the clients' process of -sustain. All its clients share one Transport of package client.
+// retryingClients generates the load of the -sustain benchmark, from a separate process. All its clients share one
+// client.Transport, which retries failed requests.
 type retryingClients struct {
 	store   httpStore
 	network http.RoundTripper
@@ -46,7 +47,8 @@ func (c *retryingClients) apply(value []byte) error {
 	return errCounted
 }
 
-// RoundTrip sends one attempt, and counts the failures that a retry would hide.
+// RoundTrip sends one HTTP attempt for the retrying client.Transport. Failures are counted here, because the
+// Transport's caller does not see those that are retried.
 func (c *retryingClients) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := c.network.RoundTrip(r)
 	if err == nil && response.StatusCode == http.StatusOK {

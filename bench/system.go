@@ -11,9 +11,11 @@ type peer struct {
 	Addr string `json:"addr"`
 }
 
-// system is one member of a replicated system, in a process of its own. To measure another library, implement system
-// and add it to newSystem. The methods are called in the order below. The methods apply and read are called
-// concurrently, and only for the cells that the function supports accepts.
+// system is the benchmark's interface to one member of a replicated system. Each member runs in its own process. To
+// measure another library, implement this interface and add it to newSystem.
+//
+// The methods are called in the order below. Calls of apply and read are concurrent, and are made only for workloads
+// that the library can run; see [supports].
 type system interface {
 	// listen opens a port for the other members, on loopback.
 	listen(id, dir string) (addr string, err error)
@@ -31,11 +33,12 @@ type system interface {
 }
 
 const (
-	nameJraft       = "jraft"
-	nameTCP         = "jraft-tcp"
-	nameTLS         = "jraft-tls"
-	nameTCPTLS      = "jraft-tcp-tls"
-	nameBaseline    = "baseline" // jraft, in the program of -baseline
+	nameJraft  = "jraft"
+	nameTCP    = "jraft-tcp"
+	nameTLS    = "jraft-tls"
+	nameTCPTLS = "jraft-tcp-tls"
+	// nameBaseline is another version of jraft. It runs in the executable that the -baseline flag names.
+	nameBaseline    = "baseline"
 	nameIdeal       = "ideal"
 	nameIdealAppend = "ideal-append"
 	nameHashicorp   = "hashicorp"
@@ -50,16 +53,20 @@ const (
 	nameServiceClient = "service-client"
 	// nameServiceAtomic is the key-value service with typed.Atomic, called through package client.
 	nameServiceAtomic = "service-atomic"
-	// nameServiceBaseline is the key-value service in the program of -baseline, called through HTTP/1.1.
+	// nameServiceBaseline is another version of the key-value service, called through HTTP/1.1. It runs in the
+	// executable that the -baseline flag names.
 	nameServiceBaseline = "service-baseline"
 	// nameServiceSustain is the key-value service with the default limits on idempotency keys, for -sustain.
 	nameServiceSustain = "service-sustain"
 
 	nameEtcdServer = "etcd-server"
-	nameBulk       = "bulk" // used by the subcommand install
+	// nameBulk is a member whose state is one large file. The "install" subcommand uses it to measure snapshot
+	// transfers.
+	nameBulk = "bulk"
 )
 
-// ideals are the systems that others are compared with.
+// ideals names the reference implementations: minimal replicated logs without Raft, which show the best performance
+// that the machine allows.
 var ideals = [...]string{nameIdeal, nameIdealAppend}
 
 var (
@@ -67,7 +74,7 @@ var (
 	errNoReads   = errors.New("this system has no reads")
 )
 
-// supports reports whether a system can serve a cell.
+// supports reports whether the named implementation can run the workload c.
 func supports(name string, c cell) bool {
 	if isService(name) || name == nameEtcdServer {
 		return c.Kind != kindLease && forwarded[c.Kind] == ""
@@ -85,7 +92,7 @@ func supports(name string, c cell) bool {
 	return true
 }
 
-// newSystem returns the system that a child process with these options runs.
+// newSystem creates the member, server or load generator that a child process with these options runs.
 func (o memberOptions) newSystem() (system, error) {
 	switch {
 	case o.groups > 0:

@@ -14,10 +14,10 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// wire is how members of this library reach each other.
+// wire selects the transport between jraft members: plain TCP or gRPC, optionally with TLS or compression.
 type wire struct{ tcp, tls, deflate bool }
 
-// suffixDeflate ends the name of a system whose members compress.
+// suffixDeflate is appended to an implementation's name to enable network compression, as in "jraft-tcp-deflate".
 const suffixDeflate = "-deflate"
 
 var wires = map[string]wire{
@@ -85,7 +85,7 @@ func mutualTLS(id string) (*tls.Config, error) {
 	}}, nil
 }
 
-// clientTLS trusts the members, and has no certificate.
+// clientTLS returns a TLS configuration that trusts the members' CA, and presents no client certificate.
 func clientTLS() (*tls.Config, error) {
 	config, err := mutualTLS(clientsID)
 	if err != nil {
