@@ -16,8 +16,9 @@ import (
 	"time"
 )
 
-// smallBody is the size up to which a body is transferred almost at once. Such a response body is read as part of the
-// attempt, so the request is retried if the member dies while sending the body.
+// smallBody is the size up to which an HTTP body is assumed to take almost no time to transfer. A response body below
+// this size is read completely before RoundTrip returns, so that the request can be retried if the member dies while
+// sending it.
 const smallBody = 64 << 10
 
 // attempt sends the request to one member.
@@ -54,7 +55,8 @@ func (c *call) attempt(member int) outcome {
 		}
 	}
 	switch {
-	case response.StatusCode == http.StatusSwitchingProtocols: // the body is the connection, and outlasts the context
+	// After a protocol upgrade, the body is the raw connection, which stays open when the context is canceled.
+	case response.StatusCode == http.StatusSwitchingProtocols:
 		cancel(nil)
 	case streams:
 		response.Body = &streamedBody{io.MultiReader(bytes.NewReader(head), response.Body), response.Body, cancel}
@@ -89,11 +91,13 @@ func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Requ
 		r.Body = &watchedBody{r.Body, w}
 	}
 	if c.write && c.keyed {
-		// After a broken connection, net/http itself resends a request that has an idempotency key, without our retry
-		// header. The only way to prevent that is a body that net/http can't rewind.
+		// Stop net/http from resending this request by itself after a broken connection. It does that to requests with
+		// an idempotency key, and the copy would lack the Idempotency-Retry header. The only way to stop it is a body
+		// that it can't rewind.
 		if r.GetBody = nil; r.Body == nil {
 			r.Body = io.NopCloser(strings.NewReader(""))
-			r.TransferEncoding = []string{"chunked"} // otherwise net/http would detect that the body is empty
+			// Force chunked encoding, so that net/http does not notice that the placeholder body is empty, and drop it.
+			r.TransferEncoding = []string{"chunked"}
 		}
 	}
 	return r
@@ -145,7 +149,8 @@ func isTransient(err error) bool {
 	return errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// watchdog ends an attempt whose member is silent, and notes how far the attempt has come.
+// watchdog cancels an HTTP attempt if the member does not respond in time. It also records whether the attempt has
+// obtained a connection.
 type watchdog struct {
 	timeout time.Duration
 
@@ -157,8 +162,8 @@ type watchdog struct {
 	conn net.Conn
 }
 
-// startWatchdog calls cancel if the member is silent for timeout. An attempt that is not repeatable is canceled only
-// while it is still connecting, because once it has sent anything, it can't go to another member.
+// startWatchdog calls cancel if the member does not respond within the timeout. If repeatable is false, the request
+// can't be retried once any of it was sent, so it is canceled only while it is still connecting.
 func startWatchdog(timeout time.Duration, repeatable bool, cancel context.CancelCauseFunc) *watchdog {
 	w := &watchdog{timeout: timeout}
 	w.timer = time.AfterFunc(timeout, func() {
@@ -212,8 +217,8 @@ func (w *watchdog) stop() (dialed, connected bool) {
 	return w.dialed, w.connected
 }
 
-// watchedBody wraps a large request body. Each read resets the watchdog, because a member that accepts data is not
-// silent.
+// watchedBody wraps a large request body, and restarts the attempt's timeout on each read. So a long upload does not
+// time out while the member keeps accepting data.
 type watchedBody struct {
 	io.ReadCloser
 	watchdog *watchdog

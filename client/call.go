@@ -18,15 +18,15 @@ const (
 	retryHeader   = "Idempotency-Retry"
 )
 
-// maxExpiringBody is the largest body whose key gets an expiry. A larger body might still be uploading when the key
-// expires.
+// maxExpiringBody is the largest request body for which the idempotency key gets an expiry time. A larger body might
+// still be uploading when the key expires.
 const maxExpiringBody = 1 << 20
 
 // call is one request to the service, with all its attempts.
 type call struct {
 	t       *Transport
 	request *http.Request
-	// header is the request's header with the key. Attempts send copies of it.
+	// header is the request's header, including any idempotency key. Each attempt sends a copy.
 	header http.Header
 	body   *requestBody
 	write  bool
@@ -39,8 +39,9 @@ type call struct {
 	attempts  int
 	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
 	maybeApplied bool
-	// initialDoubt says why the request may have had an effect before its first attempt. Unlike maybeApplied, it does
-	// not mark attempts as retries.
+	// initialDoubt is the reason, if any, why an earlier request may already have applied this write, such as an
+	// idempotency key that the caller supplied. It affects how failures are reported, but does not set the
+	// Idempotency-Retry header.
 	initialDoubt doubt
 }
 
@@ -64,11 +65,14 @@ func isWrite(r *http.Request) bool {
 	return true
 }
 
-// setKey gives a write its key. The caller's own key gets no expiry, because the caller may send it again at any time.
+// setKey generates an idempotency key for a write, unless the caller has supplied the header. Only a generated key gets
+// an expiry time, because callers may resend their own keys at any time.
 func (c *call) setKey() {
 	if _, own := c.header[keyHeader]; own {
 		if c.keyed = hasKey(c.header); !c.keyed {
-			c.header.Del(keyHeader) // net/http would take even an empty header as the permission to retry
+			// Remove the empty Idempotency-Key header, because net/http treats its mere presence as permission to
+			// retry.
+			c.header.Del(keyHeader)
 		}
 		c.maybeApplied = c.header.Get(retryHeader) != ""
 		return
@@ -76,7 +80,8 @@ func (c *call) setKey() {
 	c.keyed = true
 	c.header.Set(keyHeader, secure.Text())
 	if now, known := c.t.clock.now(); known && c.body.isAtMost(maxExpiringBody) {
-		// Add two seconds, because both the member's Date header and this header are truncated to whole seconds.
+		// Add two seconds for rounding. The current time is estimated from the members' Date headers, and both those
+		// and the expiry header are truncated to whole seconds.
 		expires := now.Add(max(c.t.retryFor(), 0)).Add(c.t.attemptTimeout() + 2*time.Second)
 		c.header.Set(expiresHeader, expires.UTC().Format(http.TimeFormat))
 	}
@@ -145,7 +150,8 @@ func (c *call) run() (*http.Response, error) {
 	}
 }
 
-// followsKey is a context key. Its value is the URL of the member whose stream has just failed.
+// followsKey is the context key under which a reconnecting stream stores the URL of the member that it last used. The
+// new request tries the other members first.
 type followsKey struct{}
 
 // firstMember returns the member for the first attempt.
@@ -166,14 +172,15 @@ func (c *call) firstMember() int {
 	return members.choose(from, c.notBefore, time.Now())
 }
 
-// isLate reports whether the time for attempts is over. It asks the wall clock too, because the monotonic clock may
-// stand still while the machine sleeps, and the service forgets keys meanwhile.
+// isLate reports whether it is too late to start another attempt. It checks the wall clock as well as the monotonic
+// clock, which may stop while the machine is suspended. Otherwise a retry could be sent after the service has forgotten
+// its idempotency key.
 func (c *call) isLate() bool {
 	now := time.Now()
 	return now.After(c.lastStart) || now.Round(0).After(c.lastStart.Round(0))
 }
 
-// finish returns the outcome of the last attempt as that of the request.
+// finish converts the outcome of the last attempt into the response or error that the caller gets.
 func (c *call) finish(o outcome) (*http.Response, error) {
 	switch {
 	case o.err != nil:
@@ -189,17 +196,19 @@ func (c *call) finish(o outcome) (*http.Response, error) {
 
 func (c *call) fail(cause error) *failure {
 	if c.doubt() != noDoubt && errors.Is(cause, ErrNotApplied) {
-		// This ErrNotApplied belongs to another request, for example as the cause of the context's end. Keep only its
-		// text.
+		// This request may have been applied, so its error must not match ErrNotApplied. The cause can only have that
+		// error from another request, for example through a canceled context. Keep just the text.
 		cause = errors.New(cause.Error())
 	}
 	return &failure{cause: cause, attempts: c.attempts, doubt: c.doubt()}
 }
 
-// The pause before a request returns to a member doubles with each round over all members.
+// These constants bound the delay before a request is retried on the same member. The delay doubles each time that all
+// members have been tried.
 const shortestBackoff, longestBackoff = 25 * time.Millisecond, time.Second
 
-// backoff returns the pause after some rounds. It is partly random, so that clients don't return all at once.
+// backoff returns the retry delay after all members have been tried the given number of times. It adds jitter, so that
+// clients don't all retry at once.
 func backoff(rounds int) time.Duration {
 	pause := min(shortestBackoff<<min(rounds, 10), longestBackoff)
 	return pause/2 + rand.N(pause/2)

@@ -68,8 +68,9 @@ func (c *coalescingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// buffer appends p to the pending bytes if it may. Otherwise it waits until all earlier bytes have been sent, so that
-// the caller can write p to the socket. A write with a deadline is never buffered, because it must report a timeout.
+// buffer tries to append p to the write buffer. If p can't be buffered, it waits until all earlier bytes have been
+// sent, and returns false. The caller then writes p directly to the socket. A write with a deadline is never buffered,
+// because it must be able to report a timeout.
 func (c *coalescingConn) buffer(p []byte) (buffered bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +109,8 @@ func (c *coalescingConn) flush() {
 		*batch = (*batch)[:0]
 		writeBuffers.Put(batch)
 		if err != nil {
-			// Write has already reported success, so its caller may be waiting for a response. Fail that read.
+			// Write has already reported success for these bytes, so its caller may be waiting for a response that will
+			// never come. Close the connection to unblock the caller.
 			_ = c.Conn.Close()
 		}
 
@@ -136,7 +138,7 @@ func (c *coalescingConn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// CloseWrite passes on the half-close of a plain HTTP/1 connection that has switched protocols.
+// CloseWrite half-closes the underlying TCP connection. It is needed after a protocol upgrade on HTTP/1 without TLS.
 func (c *coalescingConn) CloseWrite() error {
 	if socket, ok := c.Conn.(*net.TCPConn); ok {
 		return socket.CloseWrite()

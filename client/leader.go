@@ -9,8 +9,8 @@ import (
 // preferredHeader is the response header with which a leader asks clients to send their writes directly to it.
 const preferredHeader = "Raft-Preferred"
 
-// leaderPatience is how long the leader may answer no write before new writes go to all members in turn again. It is
-// about the time that a group needs to replace a frozen leader.
+// leaderPatience is how long the client keeps sending writes to a leader that does not respond. After that, new writes
+// go to all members round-robin. It is about the time that a group needs to replace a frozen leader.
 const leaderPatience = 500 * time.Millisecond
 
 // leaderHint remembers which member leads, because a write through a follower takes an extra round trip. A wrong hint
@@ -19,7 +19,8 @@ type leaderHint struct {
 	mu     sync.Mutex
 	known  bool
 	member int
-	// waitingSince is when the first write after the leader's latest response was sent. It is zero until then.
+	// waitingSince is when the client began to wait for the leader. Each response from the leader resets it to zero,
+	// and the next write sets it.
 	waitingSince time.Time
 }
 

@@ -15,19 +15,21 @@ import (
 // leastPenalty is the shortest time for which requests avoid a member after it has failed.
 const leastPenalty = time.Second
 
-// members is what all requests of a [Transport] know about the members. It decides where each attempt goes.
+// members tracks the URLs and recent failures of the service's members, and chooses the member for each attempt. All
+// requests of a [Transport] share it.
 type members struct {
 	// urls have only a scheme and a host, and never change.
 	urls []*url.URL
 
 	mu sync.Mutex
-	// readTurn and writeTurn are the members that got the latest read and write. With a single counter, a regular
-	// pattern of reads and writes could keep all writes away from the leader, and the leader would never be found.
+	// readTurn and writeTurn are the round-robin positions for reads and writes. They are separate because the client
+	// discovers the leader only by sending it a write. With a shared position, a regular pattern of reads and writes
+	// could make every write miss the leader.
 	readTurn, writeTurn int
 	health              []health
 }
 
-// health is the zero value unless the last attempt on a member has failed.
+// health is the backoff state of one member. It is the zero value unless the last attempt on that member has failed.
 type health struct {
 	// penalty is how long requests avoid the member. It is based on the duration of the failed attempt, so a member
 	// that hangs is avoided longer than a member that refuses connections.
@@ -83,8 +85,9 @@ func (m *members) first(write bool) int {
 	return *turn
 }
 
-// choose returns the member for an attempt. It considers the members in order, starting at the index from. The request
-// must not go to a member before that member's time in notBefore, so the caller may have to wait.
+// choose returns the member for an attempt: the first that is available now, searching round-robin from the given
+// index. notBefore has the earliest time at which this request may go to each member. If no member is available, the
+// caller may have to wait until the chosen member's time.
 func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

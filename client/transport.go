@@ -39,20 +39,26 @@ const (
 // When it stops retrying, it returns the last response or error. A write that has failed with an error may have been
 // applied, unless that error is [ErrNotApplied]. A response has "changed": "no" only if that holds for all attempts.
 //
-// A refusal that would hide an attempt which may have been applied, such as a proxy's 429 after a 502, becomes an error.
-// So does the failure of a read to which a write was redirected. After such an attempt, the only failures that remain
-// responses are those with "changed": "maybe" or "yes", and the errors of the service's commands. Any {"error": ...}
-// counts as the latter, unless its status is 401, 403, 429, 502, 503 or 504.
+// If an earlier attempt may have been applied, a final rejection could wrongly suggest that nothing has changed. An
+// example is a proxy's 429 after a 502. The Transport returns an error in place of such a response, and also if a write
+// was redirected to a read that fails. After an attempt that may have been applied, only these failures are still
+// returned as responses:
 //
-// A route that ignores the key would apply a retry again. So a retry says that it is one, and a service.Server refuses
-// its typed commands that have no key. A server of release 7 or before does not, and neither does one of your own: send
-// an empty key to their routes that ignore keys.
+//   - A response with "changed": "maybe" or "yes".
+//   - An error of one of the service's commands. Any {"error": ...} counts as such, unless its status is 401, 403, 429,
+//     502, 503 or 504.
+//
+// A route that ignores the idempotency key could apply a retried write twice. To prevent that, the Transport marks
+// retries with a header. While a service.Server handles a marked request, it rejects commands of package typed that are
+// submitted without a key. Servers of release 7 or earlier lack this check, and so does an HTTP server of your own. With
+// such a server, send an empty key to the routes that ignore keys.
 type Transport struct {
-	// RetryFor is for how long after the start of a request another attempt may begin. The default is a minute, and
-	// a negative value means no retries. The request's context may end the attempts earlier.
+	// RetryFor is how long after the start of a request a retry may still begin. The default is a minute, and a
+	// negative value means no retries. The request's context may end the attempts earlier.
 	//
-	// The service keeps the keys that the Transport makes only for about RetryFor plus AttemptTimeout. RetryFor must be
-	// less than the time for which the service keeps other keys, which is an hour by default.
+	// The service remembers an idempotency key that the Transport has generated only for about RetryFor plus
+	// AttemptTimeout. It remembers other keys, such as your own, for an hour by default. RetryFor must be less than
+	// that period.
 	RetryFor time.Duration
 
 	// AttemptTimeout is how long a member may be silent before the request goes to another member. The default is
@@ -60,8 +66,8 @@ type Transport struct {
 	// a request that could not be retried.
 	AttemptTimeout time.Duration
 
-	// TLSClientConfig is for the connections to the members, for instance with the authority of their certificates.
-	// It is ignored if Base is set.
+	// TLSClientConfig configures TLS for the connections to the members, for instance to trust the CA that signed their
+	// certificates. It is ignored if Base is set.
 	TLSClientConfig *tls.Config
 
 	// Base sends each attempt, and must not repeat writes itself. If it is nil, the Transport has its own connections,
@@ -71,7 +77,7 @@ type Transport struct {
 	members *members
 	leader  leaderHint
 	clock   groupClock
-	// invalid is the mistake in the arguments of New.
+	// invalid is the error from validating the URLs that were passed to New, or nil.
 	invalid error
 
 	connect     sync.Once
@@ -113,7 +119,7 @@ func (t *Transport) attemptTimeout() time.Duration {
 	return cmp.Or(max(t.AttemptTimeout, 0), defaultAttemptTimeout)
 }
 
-// sender returns Base, or else the Transport's own connections.
+// sender returns t.Base if it is set, and otherwise an http.Transport that is created on first use.
 func (t *Transport) sender() http.RoundTripper {
 	if t.Base != nil {
 		return t.Base
@@ -135,14 +141,15 @@ func (t *Transport) sender() http.RoundTripper {
 	return t.connections
 }
 
-// ErrNotApplied is in the error of a request if none of its attempts can have changed anything. After any other error,
-// a write may have been applied.
+// ErrNotApplied matches a request's error, by [errors.Is], if none of the request's attempts can have changed anything.
+// After any other error, a write may have been applied.
 //
-// A write with the caller's own key never gets this error, because an earlier call with that key may have been applied.
-// Neither does a request that follows the redirect of a write.
+// A write whose idempotency key the caller has supplied never gets this error, because an earlier call with that key
+// may have been applied. A request that results from redirecting a write never gets it either, because that write may
+// have been applied.
 var ErrNotApplied = errors.New("the request has changed nothing")
 
-// failure is the error of a request.
+// failure is the error that RoundTrip returns. Besides the cause, it says whether the request may have been applied.
 type failure struct {
 	cause    error
 	attempts int
@@ -160,10 +167,10 @@ func (f *failure) Error() string {
 	return fmt.Sprintf("client: %v; %s", f.cause, outcome)
 }
 
-// Unwrap is for [errors.Is].
+// Unwrap returns the cause of the failure.
 func (f *failure) Unwrap() error { return f.cause }
 
-// Is is for [errors.Is].
+// Is makes the failure match [ErrNotApplied] if the request has certainly changed nothing.
 func (f *failure) Is(target error) bool { return target == ErrNotApplied && f.doubt == noDoubt }
 
 // Timeout is for [url.Error.Timeout], which does not unwrap errors.
