@@ -23,12 +23,13 @@ import (
 const (
 	// lockName is the file whose lock keeps two runs of backup --keep out of the same directory.
 	lockName = ".lock"
-	// pendingName is the backup that is being written or verified. The name is fixed, so that runs that are killed
-	// can't fill the disk.
+	// pendingName is the file name of a backup while it is written and verified. The name is fixed, so that each run
+	// replaces the leftover of a killed run, and leftovers can't fill the disk.
 	pendingName = "backup.part"
 )
 
-// checkKeep rejects the command lines that don't fit --keep. The argument given says whether that flag is set.
+// checkKeep validates --keep, and its combination with the other backup arguments. The first parameter is true if
+// --keep is on the command line.
 func (f backupFlags) checkKeep(given bool, target string, diverged bool) error {
 	switch {
 	case !given && f.verifyWith != "":
@@ -85,11 +86,13 @@ func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) er
 		fmt.Sprintf("done. %s has %d bytes\n%s", file, size, describeKept(dir, kept)))
 }
 
-// takeVerified writes a backup to file, and verifies the file. If the backup is flawed but still worth keeping,
-// takeVerified sets k.flaw, and returns the reason as its error.
+// takeVerified writes a backup to file, and verifies it. A backup that lacks some groups, or fails --verify-with, is
+// still worth keeping. For such a backup, takeVerified returns an error, and also sets k.flaw to the suffix for the
+// file's name.
 func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags) (k keptBackup, size int64, err error) {
 	began := time.Now()
-	_ = os.Remove(file) // If a leftover file can't be removed, OpenFile fails.
+	// Remove any leftover of an earlier run. If that fails, the exclusive OpenFile below returns an error.
+	_ = os.Remove(file)
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return k, 0, err
@@ -116,7 +119,8 @@ func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags)
 	return k, info.Size(), err
 }
 
-// verifyChecksums reads a backup file as a restore would, and returns the life ID of its group or cluster.
+// verifyChecksums reads a backup file as a restore would. It returns the life ID of the backed-up group or cluster,
+// which is the random ID chosen at its bootstrap.
 func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64, err error) {
 	b, err := openBackup(ctx, file)
 	if err != nil {
@@ -135,12 +139,13 @@ func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64,
 	if err := b.archive.Each(verify); err != nil {
 		return 0, err
 	}
-	// Ask for the ID after the download. If the cluster was replaced meanwhile, a backup of the new cluster then can't
-	// get the old cluster's ID.
+	// Fetch the cluster's unique ID after the download, not before it. Otherwise, if the cluster were recreated in
+	// between, the new cluster's backup would be labeled with the old cluster's ID.
 	return c.clusterLife(ctx)
 }
 
-// clusterLife returns the life ID of the directory group, which identifies a cluster while other groups come and go.
+// clusterLife returns a unique ID for the cluster. It uses the life ID (a random ID chosen at bootstrap) of the
+// directory group, which stores the cluster's catalog and so outlives all other groups.
 func (c *client) clusterLife(ctx context.Context) (uint64, error) {
 	v, err := c.directories().look(ctx)
 	if err != nil {
@@ -156,7 +161,8 @@ func (c *client) clusterLife(ctx context.Context) (uint64, error) {
 	return life, nil
 }
 
-// verifyWith lets a program of package service restore a backup in memory. It does nothing if program is empty.
+// verifyWith runs "PROGRAM inspect verify FILE", which checks that the user's service can restore the backup in memory.
+// It does nothing if program is empty.
 func verifyWith(ctx context.Context, program, file string) error {
 	if program == "" {
 		return nil
@@ -175,8 +181,9 @@ func verifyWith(ctx context.Context, program, file string) error {
 	}
 }
 
-// reportBackup lets every reachable member record the time of a good backup for its metrics. A failure is only a
-// warning, because the backup is stored, and the alerts use the latest time that any member has.
+// reportBackup notifies every reachable member that a backup has succeeded, so that the member's metrics show its time.
+// A failed notification only prints a warning: the backup is already stored, and alerts use the latest time on any
+// member.
 func (t *tool) reportBackup(ctx context.Context) {
 	all, err := t.everyProcess(ctx)
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -199,8 +206,8 @@ func (t *tool) reportBackup(ctx context.Context) {
 	}
 }
 
-// everyProcess returns a client with an address for each process of the cluster, or for each member of the group that
-// answers. After an error, the client has no addresses.
+// everyProcess returns a client that has the addresses of all processes of the cluster. For a single group, it has the
+// addresses of the reachable members. After an error, the client has no addresses.
 func (c *client) everyProcess(ctx context.Context) (*client, error) {
 	if cluster := c.findCluster(ctx); cluster != nil && c.group == "" {
 		v, err := cluster.verdict(ctx)

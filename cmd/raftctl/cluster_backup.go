@@ -20,17 +20,19 @@ import (
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-// A cluster's backup has the same format as a backup of Hosts, but stores each group under its name instead of its ID.
-// That list of names is enough for a restore to rebuild the directory group, on any set of machines.
+// A cluster's backup is an ordinary multi-group archive, except that each group is stored under its user-visible name
+// instead of its ID. From those names, a restore can rebuild the cluster's catalog of groups on any set of machines.
 
-// namedGroup is the cluster and name under which a cluster's group appears in backups.
+// namedGroup identifies a group in a cluster's backups, which use the group's name instead of its ID.
 type namedGroup struct {
 	cluster string
 	name    raft.GroupID
-	home    string // the cluster that runs the group; differs from cluster with --from
+	// home is the cluster that runs the group now. With --from, it may differ from the cluster that the backup names.
+	home string
 }
 
-// renameToName replaces the group ID in a downloaded backup by the group's name, if the group belongs to a cluster.
+// renameToName rewrites a downloaded backup so that it has the group's user-visible name in place of the group's ID.
+// Only groups that package cluster manages have such names; other backups are returned unchanged.
 func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	if c.named == nil || string(b.Group) != c.group {
 		return b, nil
@@ -38,8 +40,8 @@ func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	return store.RenameExport(b, b.Cluster, c.named.name)
 }
 
-// renameToID undoes [client.renameToName] for an upload. It leaves the backup of another group unchanged, so that the
-// member rejects it.
+// renameToID rewrites a backup for upload, replacing the group's name by its current ID. A backup of the wrong group is
+// left unchanged, so that the member rejects it.
 func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
 	if b.Cluster != c.named.cluster || b.Group != c.named.name {
 		return body
@@ -64,7 +66,8 @@ func (l *lazyBody) Read(p []byte) (int, error) {
 	return r.Read(p)
 }
 
-// toBackUp returns the groups that exist, and the names of the stored groups that the directory does not list.
+// toBackUp returns the groups to back up, by name. It also returns the names of unlisted groups, which some process has
+// on disk but the cluster's catalog lacks. Those are not backed up.
 func (t *tool) toBackUp(
 	ctx context.Context, c *clusterClient, flags backupFlags,
 ) (groups map[raft.GroupID]adminjson.ClusterGroup, unlisted []raft.GroupID, err error) {
@@ -81,7 +84,8 @@ func (t *tool) toBackUp(
 		switch name := raft.GroupID(g.Name); g.State {
 		case adminjson.Deleting:
 		case adminjson.Creating:
-			// A group that is staged for a restore is listed after the group that it will replace.
+			// A restore creates a new group under a temporary name. Use that group only if no existing group has the
+			// real name. Such a group comes earlier in the list, so it would be in the map by now.
 			name = raft.GroupID(clusterdir.RealName(g.Name))
 			if _, old := groups[name]; !old && hasProblem(g, adminjson.Restoring) {
 				groups[name] = g
@@ -105,8 +109,8 @@ func hasProblem(g adminjson.ClusterGroup, kind string) bool {
 
 var errExcepted = errors.New("--except names it")
 
-// downloadCluster writes an archive of the groups that exist throughout the download. It skips the groups whose backup
-// fails, and in that case returns an [incomplete].
+// downloadCluster writes an archive of the groups that exist throughout the download. If the backups of some groups
+// fail, it leaves those groups out, and returns an error of type [incomplete].
 func (t *tool) downloadCluster(
 	ctx context.Context, c *clusterClient, flags backupFlags, w io.Writer,
 ) error {
@@ -142,7 +146,8 @@ func (t *tool) downloadCluster(
 		case ctx.Err() != nil:
 			return backupfile.Fatal
 		case groups[name].State == adminjson.Creating: // it has no data yet
-		case groups[name].State == health.Unavailable: // the lookup may have missed the group, although it exists
+		// Don't treat an unavailable group as deleted: the lookup may fail to find it although it exists.
+		case groups[name].State == health.Unavailable:
 		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
 			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
 			return backupfile.Gone
@@ -150,7 +155,8 @@ func (t *tool) downloadCluster(
 			return backupfile.Fatal
 		}
 		if f, ok := errors.AsType[*failure](cause); ok {
-			cause = f // drop the context that the archive writer has added
+			// Print only the inner error, without the text that the archive writer has wrapped around it.
+			cause = f
 		}
 		fmt.Fprintf(t.messages, "%s is not in the backup: %s\n", name, printable(cause.Error()))
 		missing = append(missing, name)
@@ -163,7 +169,8 @@ func (t *tool) downloadCluster(
 		return inContext(err)
 	}
 	if flags.keep > 0 {
-		// Earlier backups may have the unlisted groups, so this backup must not replace them.
+		// Groups that the cluster's catalog does not list were not backed up. Report the backup as incomplete, so that
+		// --keep does not delete older backups that may contain them.
 		missing = append(missing, unlisted...)
 	}
 	if len(missing) == 0 {
@@ -178,7 +185,8 @@ func (t *tool) downloadCluster(
 	}}
 }
 
-// throughFile lets write fill a temporary file, unless w is a file itself.
+// throughFile adapts w for a callback that needs a file. If w is not a file, the callback writes to a temporary file,
+// which is then copied to w.
 func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	if f, isFile := w.(backupfile.File); isFile {
 		return write(f)
@@ -195,8 +203,9 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	return err
 }
 
-// groupDeadline returns the deadline for the backup or restore of one of several groups. Each group gets half of the
-// remaining time. A large group may need that much, and a hung group looks the same but must not starve the others.
+// groupDeadline returns the deadline for backing up or restoring one group. If there are several groups, each gets half
+// of the remaining time. That is generous to a large group, but keeps a hung group from using up the time of the
+// others.
 func (c *client) groupDeadline(groups int) time.Time {
 	if groups == 1 {
 		return c.deadline
@@ -207,7 +216,8 @@ func (c *client) groupDeadline(groups int) time.Time {
 var errGroupDeadline = errors.New("it has used half of the --timeout that was left; if it is merely " +
 	"large, give a longer one")
 
-// downloadTries is how often the backup of a group is attempted, because its replicas may be moving.
+// downloadTries is the maximum number of attempts to back up a group. An attempt can fail because the group's replicas
+// are moving to other processes.
 const downloadTries = 3
 
 func (c *clusterClient) download(
@@ -248,12 +258,13 @@ func (c *clusterClient) download(
 	}
 }
 
-// breakdownPause is the interval between health checks of a group whose backup has not begun.
+// breakdownPause is the interval between health checks of a group, while raftctl waits for the first bytes of its
+// backup.
 const breakdownPause = 5 * time.Second
 
-// awaitBreakdown watches a group whose backup has been requested. It returns an error if the cluster reports the group
-// as unavailable twice in a row, and nil once the first bytes arrive. A timeout can't replace this check, because a
-// large snapshot takes long.
+// awaitBreakdown polls a group's health until the first bytes of its backup arrive, and then returns nil. It returns an
+// error if the group is reported as unavailable twice in a row. A plain timeout would not work, because a healthy group
+// may need a long time to snapshot a large state.
 func (c *clusterClient) awaitBreakdown(
 	ctx context.Context, name string, stale bool, written *meter,
 ) error {

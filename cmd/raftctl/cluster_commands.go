@@ -20,7 +20,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// clusterAction is the body of a command for a cluster.
+// clusterAction is a function that executes a raftctl command against a cluster.
 type clusterAction func(ctx context.Context, c *clusterClient, args []string, yes bool) error
 
 // clusterCommands returns the commands that only a cluster has.
@@ -56,7 +56,7 @@ func (t *tool) clusterCommands() []*cobra.Command {
 	}
 }
 
-// changed is the JSON of a command that has changed a cluster.
+// changed is the --json output of a command that modifies a cluster.
 type changed struct {
 	Changed bool `json:"changed"`
 }
@@ -108,15 +108,16 @@ func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ b
 	return t.done(args[0] + " takes replicas and leaders again")
 }
 
-// refuseInCluster is the clusterAction of commands that would conflict with a cluster's own placement.
+// refuseInCluster rejects a command that moves replicas or leaders manually. A cluster places them automatically, and
+// would undo the change.
 func refuseInCluster(context.Context, *clusterClient, []string, bool) error {
 	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
 		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
 		"raftctl drain empties a process, and with --leaders keeps the leaders off it")
 }
 
-// editsMembers wraps a membership command so that, if it is sent to a cluster, its error names the command to use
-// instead.
+// editsMembers improves the error of a command that changes a group's members. If the target is a multi-group cluster,
+// which manages membership itself, the error says which command to use instead.
 func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
 	do := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -142,7 +143,8 @@ func processOf(v *adminjson.Cluster, id raft.PeerID) (p adminjson.ClusterProcess
 	return p, others
 }
 
-// drainProcess stores a drain, and waits until the cluster has carried it out.
+// drainProcess asks the cluster to move all replicas, or only the leaders, off a process, and waits until they have
+// moved.
 func (t *tool) drainProcess(
 	ctx context.Context, c *clusterClient, id raft.PeerID, leaders, retire, yes bool,
 ) error {
@@ -203,7 +205,8 @@ func (t *tool) warnIfSilent(ctx context.Context, c *clusterClient, id raft.PeerI
 	}
 }
 
-const drainPause = 500 * time.Millisecond // the polling interval during a drain
+// drainPause is the polling interval while raftctl waits for replicas or leaders to move off a process.
+const drainPause = 500 * time.Millisecond
 
 func (t *tool) awaitEmpty(
 	ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool,
@@ -216,7 +219,9 @@ func (t *tool) awaitEmpty(
 		p, others := processOf(&v, id)
 		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
-			p.Replicas++ // a move that began before the drain is about to add a replica
+			// Also count a replica that is still being moved to this process. Its move began before the process was
+			// marked as drained.
+			p.Replicas++
 		}
 		left, what, marked := p.Replicas, "replicas", p.Drained
 		if leaders {
@@ -248,7 +253,7 @@ func (t *tool) awaitEmpty(
 	}
 }
 
-// adoptBatch is how many groups one request names.
+// adoptBatch is the maximum number of groups that "raftctl adopt" sends in one request.
 const adoptBatch = 2000
 
 func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string, yes bool) error {

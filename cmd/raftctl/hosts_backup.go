@@ -39,8 +39,8 @@ func without(groups []raft.GroupID, except []string) ([]raft.GroupID, error) {
 	return groups, nil
 }
 
-// clientsOf returns a client for each of the groups. Each client asks its group's leader first. clientsOf fails if no
-// process runs a group, or if two different groups share a name.
+// clientsOf returns a client for each of the groups. Each client tries its group's leader first. clientsOf fails if one
+// of the groups is not running anywhere, or if two different groups share a name.
 func (c *client) clientsOf(v *view, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
 	addrs := map[raft.GroupID][]string{}
 	var split []raft.GroupID
@@ -87,7 +87,8 @@ func (m *groupMeter) line(verb string, of int) func(context.Context) string {
 	}
 }
 
-// inContext returns the failure that err wraps, with the whole text of err.
+// inContext converts err to a *failure with err's full message. If err wraps a *failure, the exit code and the other
+// fields are copied from that.
 func inContext(err error) *failure {
 	out := failure{Changed: "no", code: exitFailed}
 	if f, ok := errors.AsType[*failure](err); ok {
@@ -97,7 +98,7 @@ func inContext(err error) *failure {
 	return &out
 }
 
-// backupFlags are those of the command backup.
+// backupFlags holds the flags of "raftctl backup".
 type backupFlags struct {
 	stale, partial bool
 	except         []string
@@ -105,8 +106,8 @@ type backupFlags struct {
 	verifyWith     string
 }
 
-// unheard returns the processes that are missing from the view, and whether they are enough to hide a whole group. A
-// backup may proceed if no whole group can be hidden.
+// unheard returns the names of the processes that did not respond, or were not asked. mayHide is true if there are so
+// many that a group could have all its voters among them. A backup would miss such a group without noticing.
 func (v *view) unheard() (names string, mayHide bool) {
 	fewest := 0 // the smallest number of voters in any group
 	for _, g := range v.groups {
@@ -116,7 +117,9 @@ func (v *view) unheard() (names string, mayHide bool) {
 	}
 	missing := v.unasked()
 	names = join(missing, ", ")
-	if len(v.silent) > len(missing) { // some silent processes are in no known group, so only their addresses are known
+	// Some of the unreachable processes are not members of any known group, so their IDs are unknown. List addresses
+	// instead.
+	if len(v.silent) > len(missing) {
 		names = strings.Join(slices.Sorted(maps.Keys(v.silent)), ", ")
 	}
 	return names, max(len(missing), len(v.silent)) >= max(fewest, 1)
@@ -213,8 +216,8 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 	})
 }
 
-// choose returns the groups of an archive to restore. If the argument only is set, that is the one group. Otherwise the
-// result has all groups that are not in except.
+// choose returns the groups to restore from an archive: the single group named by the first argument or, if that is
+// empty, all groups that are not excluded.
 func (b *backupInput) choose(only raft.GroupID, except []string) ([]raft.GroupID, error) {
 	groups, err := without(b.archive.Groups, except)
 	switch {
@@ -231,8 +234,8 @@ func uploadOnce(b *backupfile.Backup) *upload {
 	return &upload{backup: &backupInput{Backup: b}, size: -1}
 }
 
-// verifyAll verifies the chosen groups of an archive. It skips a pipe that is about to be restored, which can be read
-// only once.
+// verifyAll verifies the chosen groups of an archive. It does nothing if the archive comes from a pipe and a restore
+// will follow, because a pipe can be read only once.
 func (t *tool) verifyAll(
 	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, yes bool,
 ) error {
@@ -246,8 +249,8 @@ func (t *tool) verifyAll(
 	return nil
 }
 
-// uploadAll calls restore for each chosen group, and continues after failures. prepared is true if the caller has
-// already changed the cluster.
+// uploadAll calls restore for each chosen group, and continues after failures. The caller sets prepared if it has
+// already modified the cluster, so that an error does not claim that nothing was changed.
 func (t *tool) uploadAll(
 	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
 	restore func(*backupfile.Backup) error,
@@ -294,7 +297,8 @@ func (t *tool) uploadAll(
 	return f
 }
 
-// eachBackup calls use with the backups of the chosen groups, and returns how many calls succeeded.
+// eachBackup passes the backup of each chosen group in the archive to the callback, and returns how many calls
+// succeeded.
 func (t *tool) eachBackup(
 	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, verb string,
 	use func(*backupfile.Backup) error,

@@ -25,7 +25,7 @@ const placementHelp = `
 Name the addresses of all processes, or of one if they are a cluster. The command may be
 interrupted at any point, and repeated.`
 
-// planner makes the plan of a command.
+// planner computes the steps, such as replica moves and leadership transfers, that a raftctl command will execute.
 type planner func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error)
 
 func (t *tool) rebalanceCommand() *cobra.Command {
@@ -125,14 +125,15 @@ first gives the deliveries a minute to finish.` + placementHelp}
 		})
 }
 
-// placed is the JSON of a command that places replicas.
+// placed is the --json output of a command that moves replicas or leaders between processes.
 type placed struct {
 	Changed bool `json:"changed"`
 	placement.Plan
 }
 
-// placing sets the body of a placement command: it shows the plan from makePlan, or runs it with --yes. For a cluster,
-// which plans by itself, it calls inCluster instead.
+// placing sets the flags and the RunE function of a command that moves replicas or leaders. The command prints the plan
+// from makePlan, and executes it if --yes is given. If the target is a cluster, which places its replicas
+// automatically, the command calls inCluster instead.
 func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan planner) *cobra.Command {
 	var yes bool
 	var parallel int
@@ -140,7 +141,8 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	c.Flags().DurationVar(&patience, "patience", 30*time.Second,
 		"how long a step may go without progress, as while a snapshot is saved or restored")
 	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
-	c.Flags().String("group", "", "") // defined only so that it can be rejected with a reason
+	// These commands don't support --group. Define the flag anyway, so that the error can say what to use instead.
+	c.Flags().String("group", "", "")
 	c.Flags().Lookup("group").Hidden = true
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("group") {
@@ -182,7 +184,8 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	return yesFlag(t.limited(c), &yes)
 }
 
-// whyNoPlan returns err, or advice on what to use instead if the addresses belong to a single group.
+// whyNoPlan returns the error to show when planning has failed. If the target processes run only one Raft group, the
+// command does not apply to them, and the error names the commands to use instead. Otherwise it returns err.
 func (t *tool) whyNoPlan(ctx context.Context, err error) error {
 	if _, hostsErr := t.lookAtHosts(ctx); hostsErr == nil {
 		return err
@@ -265,9 +268,11 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement
 	return failed(err, next)
 }
 
-// amend replaces the steps of a plan by those that were taken, which may have other targets.
+// amend updates a plan to show the steps that were actually executed. A step may have moved a replica or leader to a
+// different process than planned.
 func amend(plan *placement.Plan, done []placement.Step) {
-	taken := map[raft.GroupID][]placement.Step{} // in the order of the plan
+	// taken has the executed steps of each group, in the same order as in the plan.
+	taken := map[raft.GroupID][]placement.Step{}
 	for _, s := range done {
 		taken[s.Group] = append(taken[s.Group], s)
 	}
@@ -316,7 +321,7 @@ func describePlan(plan placement.Plan, withSteps bool) string {
 	return b.String() + "\n"
 }
 
-// writeFirst writes a paragraph with as much of a list as fits on a screen.
+// writeFirst writes the first items of a list, one per line, and then the number of items that it has omitted.
 func writeFirst[T any](b *strings.Builder, list []T, line func(T) string) {
 	const most = 20
 	for _, item := range list[:min(len(list), most)] {

@@ -18,7 +18,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// apply changes the directory of the survivor, which may be that of a Host.
+// apply performs the forced recovery in the surviving member's data directory, and returns the new configuration. The
+// directory may belong to a single member, or to a Host with many groups.
 func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
 	switch g := r.survivor.Group; {
 	case datadir.IsHost(r.Dir):
@@ -32,13 +33,15 @@ func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
 	return node.Recover(r.Dir, r.voters)
 }
 
-// hostRecovery is a [recovery] of each group that needs one, in the directories of Hosts.
+// hostRecovery is a forced recovery of processes that each run many groups. It has a [recovery] for every group that
+// has lost its majority.
 type hostRecovery struct {
 	Changed   bool                       `json:"changed"`
 	Recovered map[raft.GroupID]*recovery `json:"recovered"`
 	Intact    []raft.GroupID             `json:"intact"` // the groups that have a majority, and are left alone
 	Stuck     map[raft.GroupID]string    `json:"stuck"`  // the groups that can't be recovered, and why
-	Lost      []string                   `json:"lost"`   // the lost processes of the recovered groups
+	// Lost lists the processes that were members of the recovered groups, and are assumed to be gone for good.
+	Lost []string `json:"lost"`
 
 	hosts []*hostDirectory
 }
@@ -143,7 +146,8 @@ func (r *hostRecovery) decide(except []string) error {
 	return nil
 }
 
-// refuseIfRunning fails if a running process has one of the groups to recover, because that process is not lost.
+// refuseIfRunning fails if a running process has a replica of one of the groups to recover. A forced recovery assumes
+// that every member is either stopped or gone for good.
 func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	if c.connect() != nil {
 		return nil
@@ -183,7 +187,7 @@ func (r *hostRecovery) apply(dryRun bool) error {
 	return nil
 }
 
-// String says what happens, or has happened, and what to do next.
+// String describes the planned or completed recovery for the operator, including the next steps.
 func (r *hostRecovery) String() string {
 	var b strings.Builder
 	add := func(format string, args ...any) { fmt.Fprintf(&b, "\n"+format, args...) }
