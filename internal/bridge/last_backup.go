@@ -10,7 +10,8 @@ type LastBackup interface {
 	Record(time.Time) error
 }
 
-// BackupHandle gives the Node or Host that embeds it a [LastBackup], and no exported method or field.
+// BackupHandle is embedded in Node and Host, so that other packages of this module can reach their [LastBackup]. It has
+// no exported methods or fields, so it adds nothing to the public API.
 type BackupHandle struct{ last LastBackup }
 
 // NewBackupHandle returns the handle for l.
@@ -18,6 +19,6 @@ func NewBackupHandle(l LastBackup) BackupHandle { return BackupHandle{l} }
 
 func (h BackupHandle) lastBackup() LastBackup { return h.last }
 
-// LastBackupOf returns the LastBackup of a Node or a Host. It returns nil for a member of a Host, because a Host
-// records only backups of all its groups.
+// LastBackupOf returns the LastBackup of a Node or a Host. It returns nil for a Node that runs inside a Host, because a
+// Host records a single backup time for all of its groups.
 func LastBackupOf(owner interface{ lastBackup() LastBackup }) LastBackup { return owner.lastBackup() }
