@@ -16,7 +16,8 @@ const lastBackupFile = "last-backup"
 // replicated nor synced, and a damaged file counts as no backup.
 type LastBackup struct {
 	dir string
-	// writing serializes writes of the file. Time does not take this lock, so a stalled disk never blocks a scrape.
+	// writing serializes writes of the file. Readers don't take this lock, so a stalled disk never blocks a metrics
+	// scrape.
 	writing sync.Mutex
 	at      atomic.Pointer[time.Time]
 }
