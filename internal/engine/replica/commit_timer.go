@@ -24,7 +24,8 @@ func (t *commitTimer) appended(now time.Duration, entries []raft.Entry) {
 	}
 }
 
-// committed returns the latency of the timed entry if w contains that entry. A change of leadership discards the sample.
+// committed checks whether the newly committed entries in w include the entry that is being timed. If so, it returns
+// the time since that entry was appended. A change of leadership cancels the measurement.
 func (t *commitTimer) committed(now time.Duration, w *apply.Work) (took time.Duration, ok bool) {
 	if w.Leads != t.leads {
 		*t = commitTimer{leads: w.Leads}

@@ -43,7 +43,8 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 		e.replica.host.snapshots.Committed(e.replica.epoch.Add(now), took)
 	}
 	e.memory.noteApplied()
-	// Update the enqueued index now, because the state machine may ask for the status before this turn has ended.
+	// Record the last index before passing the work to the applier. The state machine may read the member's status as
+	// soon as it gets the work, even before this iteration of the event loop ends.
 	if w.Restore != nil {
 		e.replica.enqueued.Store(uint64(w.Restore.Reader.Meta().Last.Index))
 	} else if n := len(w.Entries); n > 0 {
@@ -117,8 +118,8 @@ func (l *loop) connectVoters() {
 	}
 }
 
-// noteConfigurations marks the status as urgent if the entries change the configuration, because other goroutines use
-// the published configuration to make decisions.
+// noteConfigurations makes the next status update skip its rate limit if any of the entries changes the configuration.
+// Other goroutines make decisions from the configuration in the published status.
 func (l *loop) noteConfigurations(entries []raft.Entry) {
 	for i := range entries {
 		l.statusUrgent = l.statusUrgent || entries[i].Kind == raft.EntryConfiguration

@@ -10,58 +10,70 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group's version never decreases, and an operator upgrades processes, not groups. Suppose that each group raised its
-// version as soon as all of its own processes were upgraded. Then none of those processes could be rolled back,
-// although half of the cluster still runs the earlier program. So while one group of a Host waits for the upgrade of
-// another process, the Host keeps its other groups from exceeding that group's version.
+// This file coordinates a rolling upgrade among the groups of a Host. Each group has a state machine version, which it
+// raises once all its members run the new program. After that, their processes can't be rolled back. If each group
+// decided alone, rollback would become impossible while half of the cluster still ran the old program. So while one
+// group waits for a peer to be upgraded, the Host keeps its other groups from exceeding that group's version.
 //
-// Groups with different values of Options.Version have different state machines, and don't hold each other back. A
-// broken group does not hold others back either. Its metadata may never record that a process was upgraded, so the Host
-// accepts that information from any other group.
+// Groups with different values of Options.Version have different state machines, and don't block each other. A broken
+// group must not block the others either. It may never learn that a peer was upgraded, so the Host accepts that
+// information from any group.
 
-// startPatience is how many election timeouts a Host waits for the next of its stored groups to be started. Until a
-// group has started, the Host can't know whether that group waits for an upgrade.
+// startPatience is how many election timeouts a Host waits for the application to start another of the groups on its
+// disk. Meanwhile the Host delays state machine upgrades, because an unstarted group may have peers that still run the
+// old program.
 const startPatience = 10
 
 // upgrades tracks the progress of a rolling upgrade, as the groups of one Host see it.
 type upgrades struct {
-	limits atomic.Pointer[versionLimits] // nil in the private Host of a standalone replica
-	// minVoters is how many voters a group needs to raise its version.
+	// limits caps the state machine versions of the Host's groups. It is nil for a standalone node, which has no other
+	// groups to coordinate with.
+	limits atomic.Pointer[versionLimits]
+	// minVoters is how many voters a group must have before it may switch to a newer state machine version.
 	minVoters atomic.Int64
 
 	mu sync.Mutex
-	// gaps counts the groups that report each versionGap.
+	// gaps holds the groups' current reports on whether their peers are upgraded, with the number of groups that make
+	// each report.
 	gaps map[versionGap]int
-	// upgraded lists the processes that are known to be upgraded. A process stays in this map after the groups that
-	// reported its upgrade have raised their versions, and so no longer report any versionGap.
+	// upgraded is the set of peer processes that are known to run the new version. It is stored separately, because a
+	// group stops reporting on its peers once its own upgrade is complete.
 	upgraded  map[program]bool
 	unstarted map[raft.GroupID]bool
-	// giveUp stops waiting for the groups in unstarted.
+	// giveUp fires when the Host has waited too long for the remaining groups on its disk to be started. Upgrades then
+	// proceed without them.
 	giveUp *time.Timer
 }
 
-// versionGap records whether another process of a group has been upgraded. A group has gaps while its version is lower
-// than the version that its local member runs.
+// versionGap is a group's report on whether one of its peers runs the new state machine version. A group makes such
+// reports while it still uses an older version than the local program supports.
 type versionGap struct {
 	program
-	upgraded bool   // the process runs the new version; otherwise the group waits for it
-	has      uint32 // the group's current version, if the group waits
+	// upgraded is true if the peer runs the new version, and false if the group is still waiting for the peer's
+	// upgrade.
+	upgraded bool
+	// has is the state machine version that the group uses now. It is set only if the peer is not upgraded yet.
+	has uint32
 }
 
-// program identifies another process, and the version that it must run for the upgrade to finish.
+// program identifies a peer process, and the state machine version that the peer must run for a rolling upgrade to
+// finish.
 type program struct {
 	peer raft.PeerID
 	runs uint32
 }
 
-// versionLimits is an immutable summary of upgrades, which members read in their turns.
+// versionLimits caps the state machine versions of a Host's groups during a rolling upgrade. It is immutable, so the
+// members' event loops read it without a lock.
 type versionLimits struct {
 	starting bool
-	// lowest maps each value of Options.Version to the lowest version of any group that waits to be upgraded to it.
+	// lowest has an entry for each target version (Options.Version) for which some groups still await a peer's upgrade.
+	// The value is the lowest current version among those groups.
 	lowest map[uint32]uint32
 }
 
-// expectGroups records the stored groups, which must start before the Host's groups may raise their versions.
+// expectGroups records the groups that are on the Host's disk. No existing group may raise its state machine version
+// until all of them have started, or a timeout has passed.
 func (h *Host) expectGroups(stored []raft.GroupID) {
 	u := &h.upgrades
 	u.gaps, u.unstarted = map[versionGap]int{}, map[raft.GroupID]bool{}
@@ -77,7 +89,8 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 	})
 }
 
-// withheldVersions returns how far below Options.Version this member must keep its group's version.
+// withheldVersions returns how many of the newest state machine versions the group must not use yet. The highest
+// allowed version is Options.Version minus the result.
 func (l *loop) withheldVersions() uint32 {
 	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() || l.lacksVotersToUpgrade() {
 		return o.Version
@@ -89,7 +102,8 @@ func (l *loop) withheldVersions() uint32 {
 	runs := l.replica.opts.Version
 	limit, limited := limits.lowest[runs]
 	switch {
-	case l.beganEmpty && limit == 0: // a new group must not be left without any version
+	// Don't restrict a new group to version 0, because it needs an initial state machine version.
+	case l.beganEmpty && limit == 0:
 		return 0
 	case limits.starting && !l.beganEmpty:
 		return runs
@@ -99,7 +113,7 @@ func (l *loop) withheldVersions() uint32 {
 	return 0
 }
 
-// SetMinVotersToUpgrade keeps each group with fewer voters from raising its version.
+// SetMinVotersToUpgrade sets how many voters a group must have before it may switch to a newer state machine version.
 func (h *Host) SetMinVotersToUpgrade(voters int) {
 	if h.upgrades.minVoters.Swap(int64(voters)) != int64(voters) {
 		h.wakeOutdated()
@@ -112,13 +126,17 @@ func (l *loop) lacksVotersToUpgrade() bool {
 		return false
 	}
 	conf := &l.replica.view.Load().Configuration
-	isNew := l.beganEmpty && conf.Version == 0 // a new group must not be left without any version
+	// A new group is exempt from the minimum number of voters, because it needs an initial state machine version.
+	isNew := l.beganEmpty && conf.Version == 0
 	return !isNew && len(conf.Voters) < needed
 }
 
-// gapsIn returns the version gaps of this member's group. A removed member reports no gaps, because it never learns of
-// upgrades, and would wait forever. A member that has long been without a leader doesn't learn of upgrades either. It
-// ignores each peer whose process is running, because the group's member in that process must have failed.
+// gapsIn reports which peers run the local program's state machine version, while the group still uses an older
+// version.
+//
+// Two kinds of member can't learn of upgrades, and must not block the Host's other groups forever. A removed member
+// reports nothing. A member that has long had no leader omits each peer whose process is running, on the assumption
+// that the group's replica in that process has failed.
 func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	r := l.replica
 	o, conf := &r.opts, &s.Configuration
@@ -127,8 +145,9 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
 	for _, p := range conf.Members() {
-		// Normally only a leader starts the heartbeats between two Hosts, and this group has no leader, so start them
-		// here. If the group has a life ID, all of its members can decode Host heartbeats.
+		// Start process-level heartbeats with the peer, to learn whether it is running. Normally a leader starts them,
+		// but this group has none. A nonzero conf.Life shows that all members run a release that understands these
+		// heartbeats.
 		if broken && r.links != nil && p.ID != o.ID && conf.Life != 0 {
 			r.links.Greet(p)
 		}
@@ -143,7 +162,8 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	return gaps
 }
 
-// noteGaps reports the member's version gaps to the Host, the first time and whenever they change.
+// noteGaps reports to the Host which of this group's peers are upgraded and which are not. It does nothing if the
+// report is unchanged.
 func (l *loop) noteGaps(gaps []versionGap) {
 	h, was := l.replica.host, l.gaps
 	if h.upgrades.limits.Load() == nil || l.gapsNoted && slices.Equal(was, gaps) {
@@ -163,14 +183,17 @@ func (l *loop) noteGaps(gaps []versionGap) {
 		}
 		for _, gap := range gaps {
 			if u.gaps[gap]++; !gap.upgraded && !slices.Contains(was, gap) {
-				delete(u.upgraded, gap.program) // the process may have been rolled back
+				// The peer is newly reported as running an old version. It may have been rolled back, so forget any
+				// earlier upgrade.
+				delete(u.upgraded, gap.program)
 			}
 		}
 	})
 }
 
-// forgetGaps removes the version gaps of a stopped member. It keeps them if the whole Host is stopping, so that the
-// other groups don't raise their versions just before they stop.
+// forgetGaps withdraws a stopped member's reports on outdated peers, so that they no longer block the upgrades of other
+// groups. If the whole Host is stopping, it keeps the reports, so that those groups don't upgrade just before they
+// stop.
 func (l *loop) forgetGaps() {
 	h := l.replica.host
 	h.mu.RLock()
@@ -181,8 +204,8 @@ func (l *loop) forgetGaps() {
 	}
 }
 
-// changeUpgrades calls change under the lock, recomputes the version limits, and wakes the members whose groups may now
-// raise their versions.
+// changeUpgrades runs the callback with h.upgrades locked, and then recomputes which state machine versions the groups
+// may use. If the limits have changed, it wakes the members that are waiting to upgrade.
 func (h *Host) changeUpgrades(change func()) {
 	u := &h.upgrades
 	u.mu.Lock()
@@ -206,7 +229,8 @@ func (h *Host) changeUpgrades(change func()) {
 	}
 }
 
-// wakeOutdated gives a turn to each member whose group has a lower version than the member's program.
+// wakeOutdated wakes the event loop of each member whose group uses an older state machine version than this program
+// supports.
 func (h *Host) wakeOutdated() {
 	for _, r := range h.members() {
 		if r.view.Load().Configuration.Version < r.opts.Version {

@@ -22,17 +22,20 @@ type loop struct {
 	replica *Replica
 	slot    *engine.Slot
 	member  *member.Member[*waiter]
-	// work is the input that the current turn took from the inbox. It is nil between turns.
+	// work is the batch of input that the current iteration of the event loop is processing. It is nil between
+	// iterations.
 	work *work
-	// turnAt is when the last turn began.
+	// turnAt is when the latest iteration of the event loop began.
 	turnAt      time.Duration
 	commitTimer commitTimer
 
-	// initial is the deferred first write of a new log, or nil once that write is durable. See beginLog.
+	// initial is the write that initializes a new log. It is deferred to the event loop, so that many new groups can
+	// share one sync. It is nil once the write is durable.
 	initial *logmanager.Write
 	// leaderless tracks the current period without a leader. It is nil while a leader is known.
 	leaderless *leaderless
-	// permitRequest is the pending or granted permit to start a state comparison, if any.
+	// permitRequest is this member's request for the Host's permission to compare the replicas' states. It is nil
+	// unless a request is pending or granted.
 	permitRequest  *permitRequest
 	memory         memory
 	beganEmpty     bool // the member was started without data
@@ -40,19 +43,21 @@ type loop struct {
 
 	// stale is set if the status may have changed since it was published.
 	stale bool
-	// statusUrgent is set if more than indexes have changed. The update then bypasses the Host-wide rate limit.
+	// statusUrgent is set if the status has a more important change than advancing indexes, such as a new
+	// configuration. The status is then published regardless of the Host's rate limit on status updates.
 	statusUrgent bool
 	// clockCheckAt is when checkClocks next looks for wrong clocks.
 	clockCheckAt time.Duration
-	// summary describes the last published view, and publishedAt is when it was published.
+	// summary is the Raft core's state at the last status update, and publishedAt is the time of that update.
 	summary     core.Summary
 	publishedAt time.Duration
 	// nextPublishAt is when the next status is due. It is ignored unless it is later than publishedAt.
 	nextPublishAt time.Duration
 
-	// The remaining fields are not accessed in the turns of a stable member.
-	connected       []raft.Peer  // the peers that the transport was last asked to stay connected to
-	gaps            []versionGap // the version gaps that were last reported to the Host
+	// The remaining fields are rarely used: the event loop does not access them in the steady state.
+	connected []raft.Peer // the peers that the transport was last asked to stay connected to
+	// gaps is the last report to the Host on which peers run the new state machine version.
+	gaps            []versionGap
 	gapsNoted       bool
 	logged          logged
 	catchUpBlockers []catchUpBlocker
@@ -71,12 +76,14 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return shard.Never, nil
 	}
 	defer r.lock.endTurn()
-	l.member.Awaits.All() // call this before reading any input, or a wake-up could be lost
+	// Enable all wake-ups before reading any input. Otherwise progress that happens right after the read could go
+	// unnoticed.
+	l.member.Awaits.All()
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
-	// Call Written before checking whether the member has failed. If the log has rejected an earlier write, it has also
-	// failed the member.
+	// Read the latest durable write first, and check for failure second. A rejected log write fails the member, so in
+	// this order the member never acts on a write that followed a rejected write.
 	written := l.slot.Written()
 	if err := r.ended(); err != nil {
 		return 0, err
@@ -96,13 +103,14 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.manageMemory(now))
 	spareWork.Put(l.work)
 	l.work = nil
-	if r.onDemand() { // a standalone member stays in the CPU caches without prefetching
+	// Prefetch only in a Host with many groups. A standalone member's data stays in the CPU caches anyway.
+	if r.onDemand() {
 		l.noteFootprint()
 	}
 	return next, nil
 }
 
-// noteFootprint lists the memory to prefetch before the next turn.
+// noteFootprint lists the memory to prefetch into the CPU cache before the next iteration of this event loop.
 func (l *loop) noteFootprint() {
 	r, list := l.replica, l.slot.Footprint()
 	prefetch.Add(list, r)
@@ -126,7 +134,8 @@ func (l *loop) awaitsApplied() bool { return !l.replica.onDemand() || l.member.A
 // Fail implements engine.Member.
 func (l *loop) Fail(err error) { l.replica.End(err) }
 
-// turn feeds the input from the inbox to the member, and dispatches its output.
+// turn runs one iteration of the event loop. It passes the queued input to the member, fires its timers, and dispatches
+// its output.
 func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.noteHeard(now)
 	saved := l.work.Saved.Last.Index > 0
@@ -135,11 +144,13 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	}
 	l.finishTune()
 	if l.member.Tick(now) || saved || l.replica.links != nil {
-		// A timeout, a new snapshot or a Host heartbeat can change the status without any output of the core.
+		// Mark the published status as outdated. A timeout, a new snapshot or a heartbeat between processes can change
+		// it even if the Raft core produces no output.
 		l.stale = true
 	}
 	l.statusUrgent = l.statusUrgent || saved
-	// Store this index before Dispatch passes new entries to the applier.
+	// Publish the index of the last finished comparison of the replicas' states before the applier gets new entries.
+	// The applier uses it to avoid hashing the state when it replays old comparisons.
 	l.replica.verifier.compared.Store(uint64(l.member.Compared()))
 	for l.member.Dispatch(now, out) {
 		l.stale = true
@@ -149,7 +160,8 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	return nil
 }
 
-// levels reads the member's inputs that other goroutines store outside the inbox.
+// levels samples the member's inputs that are current values rather than queued events, such as whether a snapshot is
+// being saved. Other goroutines update those values.
 func (l *loop) levels() member.Levels {
 	r := l.replica
 	verifying := r.verifier.load()

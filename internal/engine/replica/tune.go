@@ -28,7 +28,8 @@ func (r *Replica) Tuned() Tuned { return *r.tuned.Load() }
 
 // Tune applies a tuning, and waits until it is in effect. It fails only if the replica has stopped.
 func (r *Replica) Tune(t Tuned) error {
-	r.tuning.Lock() // the inbox holds only one tuning at a time
+	// Serialize calls of Tune, because the event loop can queue only one such request at a time.
+	r.tuning.Lock()
 	defer r.tuning.Unlock()
 	call := &tuneCall{&t, make(chan struct{})}
 	if err := r.inbox.tune(call); err != nil {
@@ -37,7 +38,8 @@ func (r *Replica) Tune(t Tuned) error {
 	return r.receive(context.Background(), call.done)
 }
 
-// catchUpScales reports whether Snapshot.CatchUpBytes was left to its default.
+// catchUpScales reports whether the limit on the log that is kept for lagging followers grows with the snapshot's size.
+// It does unless the user has set Snapshot.CatchUpBytes.
 func (t *Tuned) catchUpScales() bool { return t.Given.Snapshot.CatchUpBytes == 0 }
 
 // ElectionTimeout returns the election timeout that is in effect.
@@ -45,13 +47,14 @@ func (r *Replica) ElectionTimeout() time.Duration { return r.tuned.Load().Electi
 
 func (r *Replica) heartbeatInterval() time.Duration { return r.tuned.Load().HeartbeatInterval }
 
-// tuneCall is a caller of Tune.
+// tuneCall asks the event loop to apply new settings. The loop closes done when they are in effect.
 type tuneCall struct {
 	*Tuned
 	done chan struct{}
 }
 
-// finishTune applies the parts of a tuning that member.Member does not handle, and wakes the caller of Tune.
+// finishTune completes a pending call of Tune, if any. The member already has the new settings; finishTune passes them
+// to the snapshotter, publishes them, and wakes the caller.
 func (l *loop) finishTune() {
 	t, r := l.work.tuner, l.replica
 	if t == nil {
