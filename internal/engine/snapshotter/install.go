@@ -44,7 +44,8 @@ func (s *Snapshotter) Install(from raft.Peer, meta raft.SnapshotMeta) {
 	i.wakeUp()
 }
 
-// take returns the next install and its context.
+// take removes and returns the pending request to install a snapshot, with a new context for that install. It cancels
+// the previous install's context.
 func (i *installer) take(life context.Context) (source, context.Context) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -64,7 +65,8 @@ func (s *Snapshotter) runInstaller() {
 	}
 }
 
-// install executes the steps of one [member.Install]. No request is in flight when it returns.
+// install downloads a snapshot from another member, and stores it. A [member.Install] decides on each step, and this
+// method does the I/O. No request is in flight when it returns.
 func (s *Snapshotter) install(ctx context.Context, from source) {
 	ctx, cancel := context.WithCancel(ctx)
 	i := &install{snapshotter: s, source: from,
@@ -89,7 +91,8 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	// Waiting for a slot counts as activity, so that the leader does not give up on this member.
+	// The Host limits concurrent installs, so this install may have to wait. Report the wait as activity, so that the
+	// leader does not give up on this member.
 	i.work.Store(&work{since: s.o.Now()})
 	if slot.hold(ctx, sourcePatience) != nil {
 		return
@@ -117,25 +120,29 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}
 }
 
-// install is the state of the current install.
+// install holds the state of one download of a snapshot from another member.
 type install struct {
 	source
 	snapshotter *Snapshotter
 	machine     *member.Install
 	log         *slog.Logger
-	onDisk      atomic.Pointer[snapshot.Installation] // the installation that was opened last, if any
-	work        atomic.Pointer[work]                  // the current local step, or nil while waiting for the source
-	replies     chan reply
-	inFlight    int // the number of unanswered requests
-	buffers     [][]byte
-	warned      error // the last error that was logged
+	// onDisk is the store's handle for the partly received snapshot. It is nil until the store has opened one.
+	onDisk atomic.Pointer[snapshot.Installation]
+	// work is set while the install is busy or blocked on this machine. It is nil while the install waits for a reply
+	// from the snapshot's sender.
+	work     atomic.Pointer[work]
+	replies  chan reply
+	inFlight int // the number of unanswered requests
+	buffers  [][]byte
+	warned   error // the last error that was logged
 
 	throttled        bool                             // the install waits for its own rate limit, or for the source's
 	keepAliveRequest atomic.Pointer[keepAliveRequest] // nil until a request has been answered
 	sentAt           atomic.Int64                     // the time of the last request
 }
 
-// work is a local step of an install: a call of the store, or a wait for a budget or a rate limit.
+// work records when a snapshot install began a step on this machine, such as a call of the store, or a wait for a
+// concurrency or rate limit.
 type work struct{ since time.Duration }
 
 // keepAliveRequest is the request that keepSourceAlive repeats. It is the request with the smallest reply so far, which
@@ -148,11 +155,13 @@ type keepAliveRequest struct {
 type reply struct {
 	request member.InstallRequest
 	body    []byte
-	buffer  []byte // can be reused for the next request
-	err     error
+	// buffer is the memory that was offered for the body. A later request reuses it.
+	buffer []byte
+	err    error
 }
 
-// advance executes the steps that are due, and reports whether the install is over.
+// advance performs the actions that the snapshot install needs next, such as requesting chunks or committing the
+// snapshot. It reports whether the install has ended.
 func (i *install) advance(ctx context.Context) (over bool) {
 	s := i.snapshotter
 	for ctx.Err() == nil {
@@ -229,11 +238,12 @@ func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, err
 	})
 }
 
-// onReply passes a reply to the member.Install, and enforces the rate limit.
+// onReply processes a reply from the snapshot's sender, and delays the next request as the rate limit requires.
 func (i *install) onReply(r reply) {
 	i.inFlight--
 	if best := i.keepAliveRequest.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
-		// Store the request before handling the reply, because writing the reply to disk may take long.
+		// This request has had the smallest reply so far, so use it for keep-alives. Store it first, because
+		// keep-alives may be needed while the reply is being written to disk.
 		i.keepAliveRequest.Store(&keepAliveRequest{r.request.Bytes, len(r.body)})
 	}
 	now := i.snapshotter.o.Now()
@@ -250,7 +260,8 @@ func (i *install) onReply(r reply) {
 	}
 }
 
-// sourcePatience is how long an install keeps its slot without a reply. One chunk takes that long at minBytesPerSecond.
+// sourcePatience is how long a snapshot install may go without a reply before it stops counting toward the Host's limit
+// on concurrent installs. One chunk takes about that long at the lowest allowed rate.
 const sourcePatience = 30 * time.Second
 
 // charge counts a reply against the Host's limits, and waits until they allow the next request.
@@ -284,7 +295,8 @@ const (
 	keepAliveInterval = 15 * time.Second
 )
 
-// workedFor reports whether the current local step has lasted for at least d.
+// workedFor reports whether the install has spent at least d in one step on this machine, such as a disk write or a
+// wait for the rate limit.
 func (i *install) workedFor(d time.Duration) bool {
 	w := i.work.Load()
 	return w != nil && i.snapshotter.o.Now()-w.since >= d
@@ -307,13 +319,14 @@ func (i *install) report(ctx context.Context) {
 	}
 }
 
-// keepSourceAlive repeats a small request whenever the install has sent none for a long time. Otherwise the source
-// would remove the snapshot in the meantime, and the same would happen to the next snapshot.
+// keepSourceAlive sends a small keep-alive request to the snapshot's sender whenever the install has been quiet for a
+// while. The sender may delete a snapshot that nobody requests, so a slow install could otherwise start over forever.
 func (i *install) keepSourceAlive(ctx context.Context) {
 	for sleep(ctx, keepAliveInterval) == nil {
 		quiet := i.snapshotter.o.Now() - time.Duration(i.sentAt.Load())
 		if r := i.keepAliveRequest.Load(); r != nil && quiet >= keepAliveInterval {
-			_, _ = i.call(ctx, r.request, nil) // the next real request reports any error
+			// Ignore a failed keep-alive. If the problem persists, the next request for data reports it.
+			_, _ = i.call(ctx, r.request, nil)
 		}
 	}
 }

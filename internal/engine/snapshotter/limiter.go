@@ -9,14 +9,15 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// limiter limits the rate at which a member or a Host sends snapshots, or receives them. It enforces the rate that the
-// user has set. If the user has set none, it enforces the current rate of a pacer.
+// limiter limits the rate at which a member or a Host sends or receives snapshots. It enforces the rate that the user
+// has set or, by default, a rate that adapts to the latency of writes; see [pacer].
 type limiter struct {
 	pacer *pacer
 
 	mu     sync.Mutex
 	bucket *rate.Limiter
-	// bytesPerSecond is the user's setting. Zero selects the pacer's rate, and a negative value removes the limit.
+	// bytesPerSecond is the user's rate limit. Zero selects a rate that adapts to the latency of writes, and a negative
+	// value means no limit.
 	bytesPerSecond int64
 }
 
@@ -59,7 +60,7 @@ func (l *limiter) reserve(now time.Time, bytes int) *rate.Reservation {
 	return r
 }
 
-// exhausted reports whether a full chunk would have to wait for longer than maxThrottled.
+// exhausted reports whether the rate limit would delay a full-size snapshot chunk for longer than maxThrottled.
 func (l *limiter) exhausted() bool {
 	missing := snapshot.MaxReplyBytes - l.bucket.Tokens()
 	return missing > float64(l.bucket.Limit())*maxThrottled.Seconds()

@@ -10,9 +10,9 @@ import (
 const (
 	// The first unpacedBytes of each snapshot are written without a rate limit, so that small snapshots never wait.
 	unpacedBytes = 1 << 20
-	// leadOverLog is the minimum speed of writing a snapshot, as a multiple of the log's growth. At that speed a
-	// snapshot is finished before the next one is due, because by default the next snapshot is due only after the log
-	// has grown by at least three quarters of the snapshot's size.
+	// leadOverLog is how many times faster than the log grows a snapshot must at least be written. By default, the next
+	// snapshot is due once the log has grown by at least three quarters of the snapshot's size. With a factor of 2, the
+	// log has grown by only half of that size when the snapshot is finished.
 	leadOverLog = 2
 	// freeingGain is how many times faster old snapshots are deleted than new ones are written.
 	freeingGain = 4
@@ -24,10 +24,12 @@ type pacedWriter interface {
 	Pace(wrote func(bytes int) error)
 }
 
-// pace limits the writing of one snapshot to the rate of the [pacer], as long as the snapshot keeps up with the log.
+// pace throttles the writing of one snapshot, so that it does not slow down log writes. It stops throttling if the log
+// grows too fast for the snapshot to finish in time.
 type pace struct {
 	*Snapshotter
-	// last and logBytes are the applier's index and byte count when the state was captured.
+	// last is the last index that the snapshot covers, and logBytes is the total size of the entries applied up to
+	// then. They are the baseline for measuring the log's growth.
 	last     raft.Index
 	logBytes int64
 	written  int64
@@ -51,8 +53,9 @@ func (p *pace) wrote(bytes int) error {
 // freed is called after each piece of an old snapshot is deleted. It reports whether to continue.
 func (p *pace) freed(bytes int) bool { return p.wrote(bytes/freeingGain) == nil }
 
-// urgent reports whether the snapshot must be written at full speed. That is the case if it is overdue, or falls behind
-// the log's growth. It is also the case if a trial restore or another member's urgent snapshot is waiting.
+// urgent reports whether the snapshot must be written at full speed. That is the case if the next snapshot is already
+// due, or if the log grows too fast for this one to finish in time. It is also the case if other work is waiting: the
+// test restore of a backup, or another group's urgent snapshot.
 func (p *pace) urgent() bool {
 	p.saver.mu.Lock()
 	logged, due := p.saver.schedule.Since(p.last, p.logBytes)

@@ -8,17 +8,19 @@ import (
 )
 
 const (
-	// The rates are in bytes per second. At less than minRate, a snapshot of a large state would hold its point-in-time
-	// view for hours.
+	// firstRate is the initial rate limit for snapshots, and minRate is the lowest limit for saving them, in bytes per
+	// second. At a lower rate, saving a large state would keep an old version of that state pinned for hours.
 	firstRate = 64 << 20
 	minRate   = 32 << 20
-	// minTransferRate lets a member of a busy group catch up at about a GiB per minute.
+	// minTransferRate is the lowest adaptive rate for snapshot transfers, in bytes per second. Even in a busy group, a
+	// member can receive about a GiB per minute.
 	minTransferRate = 16 << 20
 
 	paceWindow = 100 * time.Millisecond // the rate changes at most once per window
 	// quietAfter is the time without a write after which the log counts as idle, so that snapshots need no rate limit.
 	quietAfter = time.Second
-	// paceSlack compensates for timers that fire late.
+	// paceSlack is the tolerance for timers that fire late. If a rate-limited snapshot oversleeps, its next pause is
+	// shortened by up to this much.
 	paceSlack = 2 * time.Millisecond
 )
 
@@ -28,7 +30,8 @@ const (
 type pacer struct {
 	// floor is the lowest rate.
 	floor float64
-	// gain multiplies the rate after a window in which snapshots had to wait, and writes were fast.
+	// gain is the factor by which the rate limit rises after a period in which it delayed snapshots although log writes
+	// were fast.
 	gain float64
 
 	mu   sync.Mutex
@@ -37,30 +40,32 @@ type pacer struct {
 	next time.Time
 	// observedAt is when the last write was completed.
 	observedAt time.Time
-	// usual is the baseline, a moving average of the slowest writes. It is 0 until it has been measured.
+	// usual is the baseline write latency while no snapshot is in progress: a moving average of the slowest write in
+	// each time window. It is 0 until it has been measured.
 	usual  time.Duration
 	window window
 }
 
 func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain: 1.02} }
 
-// newTransferPacer returns a pacer that speeds up sooner than that of saves, because a group lacks a member until the
-// transfer has ended.
+// newTransferPacer returns the adaptive rate limit for sending or receiving snapshots. Its rate rises faster than the
+// rate for saving snapshots, because the group is short of a member until the transfer ends.
 func newTransferPacer() *pacer { return &pacer{rate: firstRate, floor: minTransferRate, gain: 1.1} }
 
 // window holds the pacer's measurements for the current time window.
 type window struct {
 	end     time.Time
 	slowest time.Duration
-	used    bool // snapshots were saved or transferred
-	paused  bool // the rate limit has delayed a snapshot
+	// used is true if snapshot data was saved or transferred during this time window.
+	used   bool
+	paused bool // the rate limit has delayed a snapshot
 }
 
 // observe records the latency of a write.
 func (p *pacer) observe(now time.Time, took time.Duration) {
 	if took <= 0 {
-		// Syncs take no time on a virtual clock. Don't limit the rate then, because a Save that sleeps while holding a
-		// lock would stop the virtual clock.
+		// A write takes no time only under a test's fake clock. Ignore the sample, so that snapshots stay unthrottled.
+		// A throttled Save could sleep while holding a lock, which would keep the fake clock from advancing.
 		return
 	}
 	p.mu.Lock()
@@ -72,7 +77,9 @@ func (p *pacer) observe(now time.Time, took time.Duration) {
 		return
 	case !w.used && p.usual == 0:
 		p.usual = w.slowest
-	case !w.used: // cap the sample, so that one stall does not inflate the baseline
+	// No snapshot was in progress, so update the average of the normal write latency. Cap the sample, so that one stall
+	// does not inflate the average.
+	case !w.used:
 		p.usual += (min(w.slowest, 2*p.usual) - p.usual) / 8
 	case w.slowest > 2*p.usual:
 		p.rate = max(p.rate*0.75, p.floor)
@@ -98,7 +105,7 @@ func (p *pacer) pause(now time.Time, bytes int, urgent bool) time.Duration {
 	return max(wait, 0)
 }
 
-// limit returns the current rate for transfers. There is no limit while nothing is being written.
+// limit returns the current rate limit for snapshot transfers. There is no limit while the log is idle.
 func (p *pacer) limit(now time.Time) rate.Limit {
 	p.mu.Lock()
 	defer p.mu.Unlock()

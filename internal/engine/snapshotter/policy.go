@@ -6,7 +6,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// CheckPolicy reports every problem to bad: the field, its value, and what is allowed.
+// CheckPolicy validates p. For each invalid field, it calls the callback with the field's name, its value, and a
+// description of the allowed values.
 func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need string)) {
 	if p.Every < 0 {
 		bad("Snapshot.Every", p.Every, "0 or more")
@@ -20,8 +21,8 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 	}
 }
 
-// SetPolicy replaces the snapshot policy. p must have its defaults filled in, and bytesPerSecond is as in [Options].
-// Installs in progress continue at the new rate.
+// SetPolicy replaces the snapshot policy. p must have its defaults filled in. bytesPerSecond is the transfer limit as
+// the user gave it, where zero selects an adaptive rate. Installs in progress continue at the new rate.
 func (s *Snapshotter) SetPolicy(p snapshot.Policy, bytesPerSecond int64) {
 	s.server.limit.set(bytesPerSecond)
 	s.installer.limit.set(bytesPerSecond)

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// minBytesPerSecond is the lowest rate limit, at which a chunk of 1 MiB takes half a minute. With less, a source
-	// that runs an older release would remove the snapshot between two chunks.
+	// minBytesPerSecond is the lowest allowed rate limit for snapshot transfers. At this rate, a chunk of 1 MiB takes
+	// half a minute. With longer gaps between requests, a sender that runs an older release would delete the snapshot
+	// as unused.
 	minBytesPerSecond = 32 << 10
 	maxServing        = 8 // the limit of concurrent requests
 	// maxThrottled is how long the rate limit may delay a reply. A request that would wait longer is rejected instead
@@ -29,16 +30,19 @@ type server struct {
 	limit   *limiter
 	serving atomic.Int64
 
-	mu      sync.Mutex
-	refused map[uint32]time.Duration // by checksum, when a throttled request was last passed to the store
+	mu sync.Mutex
+	// refused maps the checksum of each rate-limited request to the time when it was last passed to the snapshot store;
+	// see letThrough.
+	refused map[uint32]time.Duration
 }
 
-// maxRefused bounds server.refused. Each installing member has at most four requests in flight.
+// maxRefused is how many rate-limited requests the server remembers. It is ample, because each member that installs a
+// snapshot has at most four requests in flight.
 const maxRefused = 256
 
-// letThrough reports whether to pass a throttled request to the store anyway. It allows that once per keepAliveInterval
-// for each distinct request. The store keeps a snapshot only while it gets requests, and at a low rate a member may be
-// throttled for minutes.
+// letThrough reports whether the snapshot store should see a request that the rate limit is going to reject. The store
+// may delete a snapshot that nobody requests, and at a low rate a member's requests may be rejected for minutes. So
+// each distinct request is let through once per keepAliveInterval.
 func (v *server) letThrough(now time.Duration, request []byte) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -86,7 +90,8 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 // Release returns the buffer of a reply to the pool.
 func (s *Snapshotter) Release(reply []byte) { s.o.Shared.replies.Put(&reply) }
 
-// errThrottled reaches the other member as text, which isThrottled matches. So its text must not change.
+// errThrottled rejects a snapshot request that exceeds the rate limit. Its text must not change, because the requesting
+// member recognizes the error by its text.
 var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is reached",
 	raft.ErrBusy)
 
@@ -95,8 +100,8 @@ func isThrottled(err error) bool {
 	return errors.Is(err, transport.ErrServe) && strings.Contains(err.Error(), errThrottled.Error())
 }
 
-// throttle waits until both the member's and the Host's rate limit allow a reply. If that would take too long, it fails
-// and charges neither.
+// throttle waits until both the member's and the Host's rate limits allow a reply of the given size. If the wait would
+// exceed maxThrottled, it returns errThrottled, and the bytes count toward neither limit.
 func throttle(ctx context.Context, bytes int, own, all *limiter) error {
 	now := time.Now()
 	a, b := own.reserve(now, bytes), all.reserve(now, bytes)

@@ -15,15 +15,16 @@ const (
 	maxInstalls = 3
 )
 
-// Shared holds the budgets and the timer that the snapshotters of one Host share. It has no goroutine, and need not be
-// closed.
+// Shared holds the concurrency limits, rate limits and timer that all snapshotters of one Host share. It has no
+// goroutine, and need not be closed.
 type Shared struct {
 	saves, installs, verifications budget
 
 	// sent and received limit the bytes that all members together transfer.
 	sent, received *limiter
-	// savePacer and receivePacer watch the syncs of the log, whose disk the snapshots are written to. sendPacer watches
-	// the commits of the groups that this Host leads, because sending also competes with their entries for the uplink.
+	// These pacers slow snapshots down when they delay writes. savePacer and receivePacer react to the latency of log
+	// syncs, because snapshots and the log share a disk. sendPacer reacts to the commit latency of the groups that this
+	// Host leads, because outgoing snapshots also compete with replication for the network.
 	savePacer, receivePacer, sendPacer *pacer
 
 	replies sync.Pool    // holds reply buffers, as *[]byte
@@ -31,9 +32,9 @@ type Shared struct {
 	alarms  alarms
 }
 
-// NewShared returns the budgets of a Host. bytesPerSecond limits the rate at which all of its members together send
-// snapshots, and separately the rate at which they receive them. 0 and negative values have the same meaning as in
-// snapshot.Policy.
+// NewShared returns the snapshot limits for one Host. bytesPerSecond limits the total rate at which its members send
+// snapshots, and separately the total rate at which they receive them. Zero selects an adaptive rate, and a negative
+// value means no limit.
 func NewShared(bytesPerSecond int64) *Shared {
 	s := &Shared{
 		saves: budget{free: maxSaves, reserved: 1}, installs: budget{free: maxInstalls}, verifications: budget{free: 1},
@@ -46,12 +47,14 @@ func NewShared(bytesPerSecond int64) *Shared {
 // Copied returns how many bytes of snapshots all members have received.
 func (s *Shared) Copied() int64 { return s.copied.Load() }
 
-// LogSynced reports how long a write to the log took, with its sync.
+// LogSynced records how long a log write took, including its sync. The rates for saving and receiving snapshots adapt
+// to this latency.
 func (s *Shared) LogSynced(took time.Duration) {
 	now := time.Now()
 	s.savePacer.observe(now, took)
 	s.receivePacer.observe(now, took)
 }
 
-// Committed reports how long a leader took from appending an entry to committing it.
+// Committed records how long a leader took from appending an entry to committing it. The rate for sending snapshots
+// adapts to this latency.
 func (s *Shared) Committed(now time.Time, took time.Duration) { s.sendPacer.observe(now, took) }

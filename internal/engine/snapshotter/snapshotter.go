@@ -19,29 +19,36 @@ type Listener interface {
 	SnapshotSaved(meta raft.SnapshotMeta)
 	// InstallProgress reports how many bytes of the snapshot being installed are on disk.
 	InstallProgress(last raft.LogID, bytes int64)
-	// InstallEnded reports that an installed snapshot is durable. If it returns true, the listener must close the
-	// reader; until then the snapshot is not removed. A nil reader means that the source no longer has the snapshot.
+	// InstallEnded is called when a received snapshot is durable, or with a nil reader if the sender no longer has the
+	// snapshot. By returning true, the listener takes ownership of the reader, and must close it. The snapshot is not
+	// removed while the reader is open.
 	InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (taken bool)
 }
 
 // Options configure a [Snapshotter].
 type Options struct {
-	Member    transport.Member
-	Shared    *Shared // if nil, the member gets budgets of its own
+	Member transport.Member
+	// Shared holds the concurrency and rate limits that the members of a Host share. If it is nil, the member gets its
+	// own.
+	Shared    *Shared
 	Store     snapshot.Store
 	Transport transport.Transport
 	Policy    snapshot.Policy // must have its defaults filled in
-	Marks     bool            // metadata-only snapshots are possible, see [member.SaveSchedule]
-	Seed      uint64          // seeds the random spread of the policy's thresholds
-	Logger    *slog.Logger
-	Listener  Listener
-	Now       func() time.Duration // the member's clock
-	Applied   func() raft.Index    // the last entry that the state machine has applied
-	Propose   Propose              // proposes an entry of a restore
+	// Marks allows snapshots that contain only metadata. It is set for a witness, and for a state machine that persists
+	// its own state. See [member.SaveSchedule].
+	Marks bool
+	// Seed seeds the jitter that is applied to the policy's thresholds for taking a snapshot.
+	Seed     uint64
+	Logger   *slog.Logger
+	Listener Listener
+	Now      func() time.Duration // the member's clock
+	Applied  func() raft.Index    // the last entry that the state machine has applied
+	// Propose proposes one of the log entries through which a backup is restored.
+	Propose Propose
 	// BytesPerSecond is Policy.BytesPerSecond as the user gave it. If it is zero, the rate of transfers adapts to the
 	// latency of writes.
 	BytesPerSecond int64
-	// AdmitRestore, if not nil, returns an error if the group can't take a backup of the given size now.
+	// AdmitRestore, if not nil, returns an error if the group can't restore a backup of the given size now.
 	AdmitRestore func(ctx context.Context, size int64) error
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
@@ -49,7 +56,7 @@ type Options struct {
 	Fail            func(error)         // fails the member; only the first call counts
 	// Recover is deferred in each goroutine. It turns a panic into a failure of the member.
 	Recover func(goroutine string)
-	// ReadGrace is how long reads in progress get to finish before a trial restore begins.
+	// ReadGrace is how long reads in progress get to finish before this member tests a backup by restoring it.
 	ReadGrace time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration
@@ -69,8 +76,8 @@ type Snapshotter struct {
 	verifier  task
 }
 
-// New returns the snapshotter of a member that has started from the snapshot from, which is zero if there was none.
-// life must be canceled when the member stops, with the cause that calls should fail with.
+// New returns a member's snapshotter. The last argument describes the snapshot that the member started from, and is
+// zero if there was none. The context must be canceled when the member stops; calls then fail with its cause.
 func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 	if o.Shared == nil {
 		o.Shared = NewShared(-1)
@@ -106,11 +113,13 @@ func (s *Snapshotter) Wait() {
 // errGoexit fails the member if user code ends one of the goroutines.
 var errGoexit = errors.New("snapshots: the state machine called runtime.Goexit")
 
-// collect removes snapshots that are no longer needed. If that fails, a later call removes them. See
-// [snapshot.Files.CollectPaced] for freed.
+// collect removes snapshots that are no longer needed. If that fails, a later call removes them. The callback runs
+// after each part of a large file is deleted, and may block to slow the deletion down; see
+// [snapshot.Files.CollectPaced].
 func (s *Snapshotter) collect(freed func(bytes int) bool) {
 	var err error
-	// Check for the concrete type, not for an interface: a store that embeds Files may override Collect.
+	// Check for the concrete type, not for a CollectPaced method. A store that embeds Files inherits that method, and
+	// calling it would bypass the store's own Collect.
 	if files, ok := s.o.Store.(*snapshot.Files); ok {
 		err = files.CollectPaced(s.o.Now(), freed)
 	} else {

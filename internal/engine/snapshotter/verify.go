@@ -20,9 +20,9 @@ const (
 	verifyBytesPerSecond = 16 << 20
 )
 
-// runVerifier periodically reads the newest snapshot to detect damage. While the member runs, it can repair damage by
-// taking another snapshot. After a restart the state in memory is gone: the member would have to install the leader's
-// snapshot, and a group of one would have lost its state.
+// runVerifier periodically reads the newest snapshot, to detect damage while the member can still repair it by taking
+// another snapshot. If the damage were found only at a restart, the member would have to install the leader's snapshot,
+// and a single-member group would have lost its state.
 func (s *Snapshotter) runVerifier() {
 	slot := claim{budget: &s.o.Shared.verifications}
 	defer slot.release()
@@ -36,8 +36,8 @@ func (s *Snapshotter) runVerifier() {
 	s.o.Shared.alarms.set(&s.verifier, s.o.VerifyEvery)
 }
 
-// firstVerification returns the delay of the first verification. It spreads members that start together over the second
-// half of the interval.
+// firstVerification returns the delay before the snapshot is first checked for damage. It is random, between half of
+// VerifyEvery and all of it, so that members that start together don't all check at once.
 func (s *Snapshotter) firstVerification() time.Duration {
 	return s.o.VerifyEvery - time.Duration(s.o.Seed%uint64(s.o.VerifyEvery/2+1))
 }
@@ -84,5 +84,6 @@ type slowDiscard struct {
 	limit *rate.Limiter
 }
 
-// Write implements io.Writer. Readers of snapshots write at most one chunk at a time.
+// Write implements io.Writer. p never exceeds the limiter's burst size, because snapshots are copied at most one chunk
+// at a time.
 func (w slowDiscard) Write(p []byte) (int, error) { return len(p), w.limit.WaitN(w.life, len(p)) }
