@@ -19,8 +19,8 @@ const MaxCalls = 4 * transport.MaxConcurrentRequests
 // large replies. The connection is closed when it has been idle for a while.
 type calls struct {
 	peer *peer
-	// snapshots and others are semaphores that limit the concurrent snapshot requests and all other requests. Further
-	// calls wait in order.
+	// These semaphores limit the concurrent calls to the peer: one is for snapshot requests, and one for all other
+	// requests. Calls beyond a limit wait in order.
 	snapshots, others chan struct{}
 
 	mu   sync.Mutex
@@ -33,8 +33,8 @@ func newCalls(p *peer) *calls {
 		others: make(chan struct{}, MaxCalls/2)}
 }
 
-// await blocks until the limit on concurrent calls admits another call. Snapshot requests have a separate limit,
-// because the membership changes among the other calls may be waiting for a snapshot.
+// await blocks until the limit on concurrent calls admits another call. Snapshot requests have a separate limit.
+// Otherwise calls that are waiting for a snapshot transfer, such as membership changes, could block that transfer.
 func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done func(), err error) {
 	t, room := c.peer.t, c.others
 	if kind == transport.SnapshotRequest {
@@ -52,30 +52,33 @@ func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done fun
 	}
 }
 
-// errBackoff is the cause for closing a connection that the carrier would only redial after a backoff.
+// errBackoff is the reason given when a failed connection is closed so that the next call can dial at once, without
+// waiting for the reconnect backoff.
 var errBackoff = errors.New("the last attempt to connect failed")
 
 type callConn struct {
 	Caller
-	ctx         context.Context // canceled with the cause when the connection ends
-	cancel      context.CancelCauseFunc
-	inProgress  int          // the number of calls; guarded by calls.mu
-	unreachable atomic.Bool  // the last call failed with ErrUnreachable; Caller.State may lag behind
+	ctx        context.Context // canceled with the cause when the connection ends
+	cancel     context.CancelCauseFunc
+	inProgress int // the number of calls; guarded by calls.mu
+	// unreachable is true if the last call failed with ErrUnreachable. It is needed because Caller.State may report a
+	// broken connection only later.
+	unreachable atomic.Bool
 	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
 
-	// turn is a lock that a large request holds until it completes. The lock is used only until the peer's first reply,
-	// which cancels the context answered. See awaitTurn.
+	// turn is a lock that allows only one large request at a time on a new connection. It is no longer used after the
+	// peer's first reply. See awaitTurn for the reason.
 	turn     chan struct{}
 	answered context.Context
 	answer   context.CancelFunc
 }
 
-// smallRequestBytes is the largest request that bypasses awaitTurn. MaxCalls such requests, plus one of any size, fit
-// into unprovenBytes.
+// smallRequestBytes is the largest request that may be sent concurrently with others on a new connection. MaxCalls such
+// requests, plus one of any size, fit into the peer's limit on unauthenticated data (unprovenBytes).
 const smallRequestBytes = 512
 
-// awaitTurn sends large requests one at a time until the peer has answered any request. This is needed because the peer
-// closes an unauthenticated connection that has more than unprovenBytes pending.
+// awaitTurn allows only one large request at a time until the peer's first reply. Before that reply, the peer may not
+// have authenticated the connection yet, and would close it if too much data were pending (see unprovenBytes).
 func (cc *callConn) awaitTurn(ctx context.Context, bytes int) (done func(), err error) {
 	if bytes > smallRequestBytes && cc.answered.Err() == nil {
 		select {
@@ -95,8 +98,8 @@ func (cc *callConn) isExpiring() bool {
 	return at != 0 && time.Now().UnixNano() > at
 }
 
-// Call implements [transport.Transport]. Calls in progress fail if the peer stops answering pings on the control
-// stream.
+// Call implements [transport.Transport]. Calls in progress fail if the peer stops answering pings on the separate
+// stream that carries heartbeats and votes.
 func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
 	reply, err := t.call(ctx, addr, r)
 	if err != nil {
@@ -137,14 +140,15 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 		return nil, err
 	}
 	defer p.calls.release(conn)
-	// Hide ctx's deadline from the carrier. It might send the deadline to the peer, whose timeout error could then
-	// arrive before this side notices the deadline itself.
+	// Hide ctx's deadline from the underlying protocol, such as gRPC, which might send it to the peer. The peer's
+	// timeout error could then arrive before ctx itself has expired.
 	callCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	waited := time.Since(began)
 	timeout := time.AfterFunc(t.o.Times.Call-waited, func() {
 		cancel(errSilent)
-		// Blame the connection only if the call was not queued for long, so that the peer had time to answer.
+		// Close the connection only if the peer had enough time to answer. A call that was queued here for long may
+		// time out on a healthy connection.
 		if waited < t.o.Times.Connect {
 			p.calls.close(errSilent) // the connection may be half open
 		}
@@ -156,10 +160,14 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
 	if errors.Is(err, ErrIdentity) {
-		conn.renewAt.Store(1) // force a new connection, which may have another certificate
+		// Set the renewal time to the past, so that the next call reconnects. The peer may present a different
+		// certificate then.
+		conn.renewAt.Store(1)
 	}
 	if err != nil && conn.ctx.Err() != nil {
-		cancel(context.Cause(conn.ctx)) // the AfterFunc on conn.ctx may not have run yet
+		// The connection has ended. Pass its cause to the call now, because the AfterFunc that does so may not have run
+		// yet.
+		cancel(context.Cause(conn.ctx))
 	}
 	if err != nil && callCtx.Err() != nil {
 		if err = context.Cause(callCtx); err != raft.ErrStopped {
@@ -169,8 +177,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	return reply, err
 }
 
-// invoke makes the call. It accepts the reply only from a process of the same cluster whose certificate names r.To,
-// unless the request is a JoinRequest without a receiver.
+// invoke sends the request, and checks who replied. The peer must belong to the same cluster, and its certificate must
+// name r.To. The name is not checked for a JoinRequest with an empty r.To, which any member may answer.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
 	done, err := cc.awaitTurn(ctx, len(wire))
@@ -212,7 +220,8 @@ func (c *calls) acquire(cluster string) (*callConn, error) {
 		if c.conn.inProgress == 0 {
 			unused = c.conn
 		}
-		c.conn = nil // if calls are still in progress, the last of them closes the old connection
+		// Stop using this connection for new calls. If it still has calls in progress, the last of them closes it.
+		c.conn = nil
 	}
 	if c.conn == nil {
 		t := c.peer.t
@@ -239,7 +248,8 @@ func (c *calls) release(conn *callConn) {
 	conn.inProgress--
 	switch {
 	case conn.inProgress > 0:
-	case c.conn != conn: // conn has been replaced
+	// A newer connection has replaced conn, and this was conn's last call, so close it.
+	case c.conn != conn:
 		unused = conn
 	default:
 		c.idle = time.AfterFunc(c.peer.t.o.Times.Idle, func() {

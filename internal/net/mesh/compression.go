@@ -11,14 +11,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Two processes compress only if both have the option WithCompression, which each announces in the handshake. They then
-// compress the frames of their bulk streams, and the replies to snapshot requests. Control streams are never compressed.
+// Two processes use compression only if both have the option WithCompression, which each announces in the handshake.
+// They then compress the streams that carry entries and commands, and the replies to snapshot requests. The streams for
+// heartbeats and votes are never compressed.
 
 const (
 	// minCompressedBytes is the size below which frames and replies are not worth compressing.
 	minCompressedBytes = 128
-	// frameLevel is the fastest level of package flate that matches against the whole history, and that can send a
-	// small frame without a Huffman table.
+	// frameLevel is the flate compression level for frames. It is the fastest level that searches the whole 32 KiB
+	// window for repeated data, and that can encode a small frame without the overhead of a Huffman table.
 	frameLevel = 2
 	// maxSkippedFrames limits how many frames are sent uncompressed after a frame that did not shrink.
 	maxSkippedFrames = 64
@@ -36,9 +37,9 @@ func (o *Options) compressesWith(peer Header) bool {
 // encrypted commands cost little CPU time.
 type frameCompressor struct {
 	deflater *deflater
-	// skip is how many frames are sent uncompressed before the next attempt.
+	// skip is how many more frames are sent uncompressed before compression is tried again.
 	skip int
-	// backoff is the value that skip gets if the next attempt fails.
+	// backoff is how many frames will be sent uncompressed if the next attempt to compress does not shrink its frame.
 	backoff int
 }
 
@@ -92,14 +93,15 @@ func (f *Incoming) decodeCompressed(r io.Reader) error {
 	return f.decodeMessages(bytes.NewReader(messages), FrameHeadBytes+len(messages))
 }
 
-// Between processes that compress, the reply to a snapshot request begins with a byte that says how the rest is encoded.
+// If both processes have enabled compression, each reply to a snapshot request begins with a byte that says whether the
+// rest is compressed.
 const (
 	replyHeadBytes  = 1
 	replyPlain      = 0
 	replyCompressed = 1
 )
 
-// MaxReplyBytes returns the size of the largest reply that a carrier must accept.
+// MaxReplyBytes returns the size of the largest reply that the TCP or gRPC layer must accept.
 func (o *Options) MaxReplyBytes() int {
 	if o.compression {
 		return replyHeadBytes + o.MaxMessageBytes
@@ -107,12 +109,12 @@ func (o *Options) MaxReplyBytes() int {
 	return o.MaxMessageBytes
 }
 
-// replyDeflaters pools deflaters without a history, because replies may arrive in any order. They use the fastest level,
-// which passes quickly over data that does not shrink.
+// replyDeflaters pools the compressors for replies. Each reply is compressed independently, because replies may arrive
+// in any order. The fastest level is used, because it wastes little time on incompressible data.
 var replyDeflaters = sync.Pool{New: func() any { return newDeflater(flate.BestSpeed) }}
 
-// encodeReply encodes a reply for a process that compresses. The result does not refer to reply, and is valid until
-// release is called.
+// encodeReply compresses a reply if that shrinks it, and prefixes a byte that says whether it did. The result does not
+// alias reply, and is valid until release is called.
 func encodeReply(reply []byte) (encoded []byte, release func()) {
 	b := scratch.Get(replyHeadBytes + len(reply))
 	shrunk := false

@@ -63,8 +63,8 @@ type inflater struct {
 	history []byte
 }
 
-// decompress returns the data, in the memory of buffer if it fits. Data of more than limit bytes is refused before any
-// memory is allocated for it.
+// decompress returns the decompressed data, reusing buffer if that is large enough. If the data would exceed limit
+// bytes, decompress fails before it allocates any memory.
 func (in *inflater) decompress(buffer, compressed []byte, limit int) ([]byte, error) {
 	if len(compressed) < sizeBytes {
 		return nil, fmt.Errorf("%w: compressed data of %d bytes is too short for its header", raft.ErrCorrupt,
@@ -87,7 +87,8 @@ func (in *inflater) decompress(buffer, compressed []byte, limit int) ([]byte, er
 		// The cause is not wrapped, because callers would take io.EOF for the orderly end of a stream.
 		return nil, fmt.Errorf("%w: decompress %d bytes: %v", raft.ErrCorrupt, size, err)
 	}
-	// No block is final, so the reader reports the correct end of the input as unexpected.
+	// Check that no data is left. The sender never marks a DEFLATE block as final, so valid input ends with
+	// io.ErrUnexpectedEOF instead of io.EOF.
 	if n, err := in.reader.Read(make([]byte, 1)); n > 0 || err != io.ErrUnexpectedEOF {
 		return nil, fmt.Errorf("%w: compressed data does not end after the %d bytes that it announces",
 			raft.ErrCorrupt, size)

@@ -22,25 +22,28 @@ const (
 	FrameHeadBytes = 2
 	lengthBytes    = 4
 
-	flagPing    = 1 // the receiver must answer with a pong
-	flagPong    = 2
-	flagPartial = 4 // set in a pong if only part of a frame has arrived so far
+	flagPing = 1 // the receiver must answer with a pong
+	flagPong = 2
+	// flagPartial marks a pong that the receiver sends while a large frame is still arriving.
+	flagPartial = 4
 
-	// flagCompressed means that the messages are compressed together; see deflate.go. It is defined only on a stream
-	// whose ends have agreed on compression. Flags 8 and 16 are used by grpctransport.
+	// flagCompressed means that the frame's messages are compressed as one unit; see deflate.go. It is ignored unless
+	// both ends of the stream have agreed on compression. The values 8 and 16 are taken by grpctransport.
 	flagCompressed = 32
 )
 
-// LargeBytes is the size above which a frame may take long to arrive on a slow link. A carrier reports the progress
-// of such a frame to the receiver, in steps of at most this size.
+// LargeBytes is the size above which a frame may take long to arrive on a slow link. While such a frame arrives, the
+// TCP or gRPC layer reports progress at least once per LargeBytes.
 const LargeBytes = 32<<10 - 16
 
 // Outgoing is a frame to be sent.
 type Outgoing struct {
 	Flags byte
 	Msgs  []raft.Message
-	Bytes int  // an upper bound on the encoded size of Msgs, including their length prefixes
-	Whole bool // the frame must not be split into pieces, because the receiver is of protocol revision 0
+	Bytes int // an upper bound on the encoded size of Msgs, including their length prefixes
+	// Whole forbids splitting the frame into pieces. It is set if the receiver runs an old release (protocol revision
+	// 0), which can't reassemble them.
+	Whole bool
 
 	// compressed, if it is not nil, is sent in place of Msgs. Bytes is then its length.
 	compressed *[]byte
@@ -68,17 +71,19 @@ func (f *Outgoing) appendMessages(b []byte) []byte {
 // second.
 const maxMalformed = 16
 
-// Incoming is a received frame. Each message has its own allocation, and does not refer to the carrier's buffers.
+// Incoming is a received frame. Each message has its own allocation, and does not alias the connection's read buffers.
 type Incoming struct {
 	Flags           byte
 	MaxMessageBytes int
-	registry        *transport.Registry // may be nil
+	// registry is used to decode the messages. It may be nil.
+	registry *transport.Registry
 	// inflater is nil unless the ends of the stream have agreed on compression.
 	inflater *inflater
 
-	Msgs         []raft.Message
-	Bytes        int
-	unknown      int   // counts intact messages of kinds from a later release, which are left out of Msgs
+	Msgs  []raft.Message
+	Bytes int
+	// unknown counts the messages that were left out of Msgs because only a later release knows their kind.
+	unknown      int
 	malformed    int   // counts messages that did not decode, which are left out of Msgs
 	malformedErr error // the error of the last malformed message
 

@@ -71,9 +71,11 @@ func verifyHello(h Header, cluster string) error {
 	return nil
 }
 
-// revisionOf returns the newest revision that both the peer and this release understand.
+// revisionOf returns the newest version of the wire protocol that both this release and the sender of the handshake
+// header understand.
 func revisionOf(header Header) envelope.Revision {
-	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8) // 0 if there is none
+	// A peer that sends no protocol revision is treated as revision 0.
+	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8)
 	return min(envelope.Revision(r), envelope.Newest)
 }
 
@@ -90,14 +92,17 @@ type Remote struct {
 	identity
 	cluster string
 	lane    string
-	conn    *Conn // nil if the connection is not from Transport.Limit
-	peer    *peer // the peer for the address that the remote process advertises; may be nil
+	// conn tracks the connection's resource limits. It is nil unless the listener was wrapped by Transport.Limit.
+	conn *Conn
+	// peer holds the outgoing connections and counters for the remote process. It may be nil, for example if that
+	// process advertises no address.
+	peer *peer
 	// compresses is true if both processes use compression.
 	compresses bool
 }
 
-// Authenticate checks the peer's certificate, and then its header. conn is nil if the connection
-// is not from [Transport.Limit].
+// Authenticate checks the peer's certificate, and then the wire version and cluster in its handshake header. conn is
+// nil unless the listener that accepted the connection was wrapped by [Transport.Limit].
 func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) {
 	cluster, ok := t.registry.Cluster()
 	if !ok {
@@ -138,7 +143,8 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 func (t *Transport) Welcome(r *Remote) Header {
 	h := t.newHello(r.cluster)
 	if !r.compresses {
-		// The answer states what was agreed, in case a proxy has dropped the peer's offer.
+		// Don't announce compression unless the peer's offer of it has arrived. If a proxy dropped the offer, the peer
+		// would otherwise use compression while this side does not.
 		delete(h, keyCompression)
 	}
 	if r.ids != nil {

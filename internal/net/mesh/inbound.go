@@ -19,14 +19,15 @@ type inbound struct {
 	stream InStream
 	*Remote
 	counters *counters
-	pingTime *time.Timer // ends the stream if no pong has been sent for Times.Orphan
+	// pingTime ends a stream whose sender has gone quiet. It is reset to Times.Orphan whenever this side sends a pong.
+	pingTime *time.Timer
 	pongedAt time.Time
 	warned   bool
 	senders  map[raft.PeerID]raft.GroupID // the members that have sent on this stream; used only by the receiving goroutine
 }
 
-// ServeStream receives messages until the stream ends or times out, or the transport is closed. The carrier must then
-// end the stream, and send any error to the peer.
+// ServeStream receives messages until the stream ends or times out, or the transport is closed. The caller must then
+// end the stream, and send any returned error to the peer.
 func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 	in := &inbound{t: t, stream: stream, Remote: r, counters: new(counters),
 		senders: make(map[raft.PeerID]raft.GroupID)}
@@ -36,8 +37,8 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 	done := make(chan error, 1)
 	in.pingTime = time.NewTimer(t.o.Times.Orphan)
 	defer in.pingTime.Stop()
-	// The goroutine may outlive this function until the carrier ends the stream, which unblocks Receive. Close waits
-	// for it.
+	// This goroutine may still be blocked in Receive when ServeStream returns. It exits once the caller ends the
+	// stream. Transport.Close waits for the goroutine.
 	if !t.Spawn(func() { done <- in.receive() }) {
 		return ErrShutdown
 	}
@@ -83,8 +84,8 @@ func (in *inbound) receive() error {
 	}
 }
 
-// sendPongIfDue answers a ping with a pong. On a slow link, pings are delayed behind data, so data on the bulk stream is
-// also acknowledged with a pong, up to four times per ping interval.
+// sendPongIfDue answers a ping with a pong. On the stream that carries log entries, a slow link can delay pings behind
+// data. So on that stream, data is also acknowledged with a pong, up to four times per ping interval.
 func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
 	o := in.t.o
 	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&

@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// send queues the messages that belong to this lane, and ignores the others.
+// send queues either the bulk messages in msgs, such as log entries, or the control messages, such as heartbeats and
+// votes. It ignores the other kind, which has its own queue.
 func (l *lane) send(msgs []raft.Message, bulk bool) {
 	queued := false
 	for i := range msgs {
@@ -35,8 +36,8 @@ func (l *lane) send(msgs []raft.Message, bulk bool) {
 	}
 }
 
-// sendNow sends the queued messages from the caller's goroutine if that takes only one small, non-blocking write.
-// This saves waking the lane's goroutine. It reports whether all messages were sent.
+// sendNow sends the queued messages from the caller's goroutine if that takes only one small, non-blocking write. This
+// saves waking the background sender. It reports whether all messages were sent.
 func (l *lane) sendNow() bool {
 	if !l.writing.TryLock() {
 		return false
@@ -51,7 +52,7 @@ func (l *lane) sendNow() bool {
 		return false
 	}
 	if s.compressor != nil && l.queue.size() >= minCompressedBytes {
-		// Leave compression to the lane's goroutine, because the caller also sends heartbeats and votes.
+		// Leave compression to the background sender. Compressing here would delay the caller's heartbeats and votes.
 		return false
 	}
 	if l.fill(s, 0, LargeBytes) {
@@ -84,7 +85,9 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 		}
 		ping = 0
 		if !l.queue.empty() {
-			wake = more // don't block, but give the other cases a chance to run
+			// More messages are queued. Use a closed channel, so that the select below does not block, but can still
+			// handle timers and cancellation.
+			wake = more
 		}
 		select {
 		case <-wake:

@@ -55,18 +55,23 @@ func (o *Options) Require(ok bool, problem string) {
 
 // Times are the timeouts and intervals of a transport.
 type Times struct {
-	Connect     time.Duration // limits dialing, TLS and the handshake together
-	BackoffMin  time.Duration // the first delay between attempts to connect, which doubles up to BackoffMax
-	BackoffMax  time.Duration
-	Ping        time.Duration // the interval between pings on a stream
-	Silence     time.Duration // the sender closes a stream after this long without a pong
-	Idle        time.Duration // a stream without messages is closed after this long, except for KeepConnected
-	Orphan      time.Duration // the receiver closes a stream after this long without a ping or bulk data
+	Connect    time.Duration // limits dialing, TLS and the handshake together
+	BackoffMin time.Duration // the first delay between attempts to connect, which doubles up to BackoffMax
+	BackoffMax time.Duration
+	Ping       time.Duration // the interval between pings on a stream
+	Silence    time.Duration // the sender closes a stream after this long without a pong
+	// Idle is how long a stream may carry no messages before it is closed. Streams to peers that were passed to
+	// KeepConnected stay open.
+	Idle time.Duration
+	// Orphan is how long the receiver keeps a stream open while neither pings nor bulk data, such as log entries,
+	// arrive.
+	Orphan      time.Duration
 	Call        time.Duration // limits one call, including the reading of its reply
 	Request     time.Duration // limits how long a request may take to arrive after its headers
 	Write       time.Duration // limits one write to an incoming connection
 	Certificate time.Duration // the interval between checks of this process's certificate
-	Renewal     time.Duration // the interval between those checks while the certificate is due for renewal
+	// Renewal is the interval between checks of this process's certificate while that certificate is due for renewal.
+	Renewal time.Duration
 }
 
 // Defaults returns the default options. name is the public package's name, which prefixes errors and log lines.
@@ -95,7 +100,6 @@ func Defaults(name string) *Options {
 	}
 }
 
-// Defaults and bounds.
 const (
 	// DefaultMaxMessageBytes is large enough for the largest command that a member accepts by default, 4 MiB.
 	DefaultMaxMessageBytes = 8 << 20
@@ -107,7 +111,7 @@ const (
 	frameBytes        = 1 << 20  // messages are batched into frames of up to this size
 	maxPeers          = 1024     // limits the number of peer addresses
 
-	// WindowBytes is a carrier's flow control window: the most bytes in flight on one stream.
+	// WindowBytes is the flow control window: the maximum number of bytes in flight on one stream.
 	WindowBytes = 8 << 20
 )
 
@@ -143,8 +147,8 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 	}
 }
 
-// WithIdentity sets the function that maps a certificate to the members that it identifies, in place of the URI names
-// of [WithTLS].
+// WithIdentity sets the function that maps a certificate to the IDs of the members that it identifies. By default, the
+// IDs come from the certificate's URI names, "raft://<cluster>/<peer id>".
 func WithIdentity(names func(tls.ConnectionState) ([]raft.PeerID, error)) Option {
 	return func(o *Options) {
 		o.Require(names != nil, "WithIdentity needs a function; leave the option out to use URI names")

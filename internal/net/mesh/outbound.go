@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 )
 
-// outbound is a connection to a peer, with the stream that a lane sends over.
+// outbound is an outgoing connection to a peer, with the single message stream that it carries.
 type outbound struct {
 	l        *lane
 	stream   OutStream
@@ -18,16 +18,18 @@ type outbound struct {
 	cancel   context.CancelCauseFunc
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
-	wg       sync.WaitGroup // counts the goroutines receive and watch
+	// wg tracks the goroutines that run outbound.receive and outbound.watch.
+	wg sync.WaitGroup
 
-	// lane.writing guards the following fields.
+	// The following fields are guarded by the mutex l.writing.
 	used       bool // the stream has carried a message since the last ping
 	unfinished bool // TrySend has written only part of a frame
-	// compressor is nil unless this is a bulk stream whose ends have agreed on compression.
+	// compressor is nil unless this stream is the one for log entries and commands, and both ends have agreed on
+	// compression.
 	compressor *frameCompressor
 }
 
-// connect makes a connection and starts the stream.
+// connect dials the peer, and starts the goroutines that read its pongs and detect when it stops answering.
 func (l *lane) connect(ctx context.Context) (*outbound, error) {
 	s, err := l.dial(ctx)
 	if err != nil {
@@ -61,8 +63,8 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	return s, nil
 }
 
-// prepare adapts a frame to the protocol revision of this connection's peer. The peer may have been restarted with an
-// older release, which the local members learn only from its next message.
+// prepare downgrades a frame to the protocol revision that was negotiated on this connection. The messages may ask for
+// a newer revision if the peer has just restarted with an older release, because their senders don't know that yet.
 func (s *outbound) prepare(f *Outgoing) {
 	for i := range f.Msgs {
 		e := &f.Msgs[i].Envelope
@@ -104,7 +106,7 @@ func (s *outbound) drain() {
 	s.close()
 }
 
-// open starts the stream and completes the handshake.
+// open opens the stream, verifies the peer's handshake, and negotiates the protocol revision and compression.
 func (s *outbound) open() error {
 	t := s.l.t
 	cluster, ok := t.registry.Cluster()
@@ -133,11 +135,12 @@ func (s *outbound) open() error {
 	return err
 }
 
-// renewal establishes a replacement connection before a certificate expires, while the lane still uses the old
-// connection.
+// renewal dials a replacement for a connection whose certificate is about to expire. Messages keep using the old
+// connection meanwhile.
 type renewal struct {
-	l       *lane
-	expires time.Time   // when the old connection expires
+	l *lane
+	// expires is when a certificate of the connection that is being replaced expires.
+	expires time.Time
 	due     *time.Timer // fires when it is time to dial the replacement
 	// made receives the new connection, or nil if dialing failed. The channel itself is nil except while dialing.
 	made   chan *outbound
@@ -148,7 +151,8 @@ func (l *lane) newRenewal(expires time.Time) *renewal {
 	return &renewal{l: l, expires: expires, due: time.NewTimer(renewalDelay(expires))}
 }
 
-// start makes a connection, which lasts until ctx ends, and sends it to r.made.
+// start dials the replacement connection in the background, and delivers the result on the channel r.made. The
+// connection lasts until ctx ends.
 func (r *renewal) start(ctx context.Context) {
 	ctx, r.cancel = context.WithCancel(ctx)
 	made := make(chan *outbound, 1)
@@ -163,7 +167,8 @@ func (r *renewal) start(ctx context.Context) {
 	}
 }
 
-// failed schedules another attempt before the old connection expires.
+// failed handles a failure to dial the replacement connection. It schedules a retry before the current connection's
+// certificate expires.
 func (r *renewal) failed() {
 	r.cancel()
 	r.made = nil

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// ServeCall passes an encoded request to the receiving member, and the reply to send, as [transport.Registry.Serve]
-// does. The carrier must send any error to the peer.
+// ServeCall decodes a request, and dispatches it to the addressed member through [transport.Registry.Serve]. The reply
+// is passed to the callback. If ServeCall returns an error, the caller must send that error to the peer.
 func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 	send func(ctx context.Context, reply []byte, release func()) error) error {
 	req, err := transport.DecodeRequest(wire)
