@@ -98,9 +98,9 @@ func Noise(bytes int) []byte {
 // Patience is the timeout of every wait. It can be generous, because only a failing test waits that long.
 const Patience = time.Minute
 
-// Until waits until f returns true. In virtual time it then waits until all goroutines are blocked, so that the test
-// can read the counters and logs of the same event. In real time that is impossible, so f must check every condition
-// that the test asserts.
+// Until waits until f returns true. Inside a synctest bubble, it then waits until all goroutines are blocked, so that
+// side effects such as counters and logs are complete. Outside a bubble that is impossible, so f must check every
+// condition that the test asserts.
 func Until(t testing.TB, f func() bool, what string) {
 	t.Helper()
 	require.Eventually(t, f, Patience, time.Millisecond, what)
@@ -115,7 +115,8 @@ var arrivals atomic.Uint64
 // flight.
 func Arrives(t testing.TB, from transport.Transport, to string, in *Inbox) {
 	t.Helper()
-	round := 1<<32 + arrivals.Add(1) // higher than any round that a test uses itself
+	// Tag these heartbeats with a unique number, higher than any that tests put into their own heartbeats.
+	round := 1<<32 + arrivals.Add(1)
 	Until(t, func() bool {
 		from.Send(to, Heartbeat(round))
 		return slices.ContainsFunc(in.Messages(), func(m raft.Message) bool {
@@ -125,24 +126,25 @@ func Arrives(t testing.TB, from transport.Transport, to string, in *Inbox) {
 	}, "a heartbeat arrives")
 }
 
-// Serving registers a member B that serves requests, in group s.
+// Serving registers member "B" of group "s" with the transport, and answers its requests with the given function.
 func Serving(t testing.TB, tr transport.Transport, serve ServerFunc) {
 	t.Helper()
 	require.NoError(t, tr.Register(transport.Member{Cluster: "c", Group: "s", ID: "B"}, serve))
 }
 
-// ChunkOf returns a server whose replies have that many bytes.
+// ChunkOf returns a request handler that always replies with the given number of zero bytes.
 func ChunkOf(bytes int) ServerFunc {
 	chunk := make([]byte, bytes)
 	return func(context.Context, *transport.Request) ([]byte, error) { return chunk, nil }
 }
 
-// Fetch calls the member that Serving registers.
+// Fetch sends a request to member "B" of group "s" at addr, and returns the reply. Use [Serving] to register that
+// member.
 func Fetch(tr transport.Transport, addr string) ([]byte, error) {
 	return tr.Call(context.Background(), addr, RequestTo("s"))
 }
 
-// Says connects to addr, writes b, and reads until the other side closes the connection.
+// Says opens a raw TCP connection to addr, writes b, and discards all input until the other side closes the connection.
 func Says(t *testing.T, addr string, b []byte) {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
