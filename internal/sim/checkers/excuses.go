@@ -1,44 +1,102 @@
 package checkers
 
-// Excuse is a case in which the simulator or a history test checks less than the library guarantees, or withholds a
-// fault. Each excuse is a known limit in docs/ASSUMPTIONS.md. A new excuse needs an entry there, so that users learn
-// of it. TestExcusesAreDocumented compares the two lists.
+// Excuse identifies a known limit of the library, because of which the simulator or a randomized history test relaxes a
+// check, or avoids injecting a fault. Each excuse must be described in docs/ASSUMPTIONS.md, so that users learn of it.
+// TestExcusesAreDocumented enforces that.
 type Excuse uint8
 
-// The excuses. Each comment names the affected invariants, and what is relaxed.
+// Each constant is a known limit for which tests relax a check or avoid a fault. Numbers such as I33 identify the
+// affected invariants in docs/internals/INVARIANTS.md.
 const (
-	LostMajority       Excuse = iota // I20, I25: a majority loses its data only in a forced recovery; see reset.go
-	EarlyLoss                        // no voter fails for good before all initial voters know the group
-	SecondFounding                   // a majority of the initial voters is never empty at once
-	SecondLife                       // removed members' data is erased after a downgrade
-	UnnoticedRollback                // a rolled-back member reaches only a leader that can notice the rollback
-	DamagedState                     // I38: such a member does not count as healthy, and only a minority is damaged
-	NobodyMayLead                    // I33, I38, I92: one of the healthy voters must be electable
-	WitnessAtLimit                   // I38: a degraded group may refuse commands
-	UnfinishedChange                 // I33, I38: the healthy members must be a quorum of the new voters too
-	StrictMembers                    // I33, I38: outdated voters need a quorum too, and removed machines keep running
-	StateWithheld                    // I33, I38, I92: the run ends early
-	BelievedStranger                 // I39: the hostile machine spares the members that would believe it
-	HostileLearner                   // I34, I38, I39: elections may happen, and fewer writes succeed at once
-	HiddenClockJump                  // I24, I43: a machine has one clock disturbance at a time
-	SlowHandover                     // I33, I94: the wait for the highest priority is not counted
-	ForeignPace                      // I33: a run must meet the convergence bound, but not the usual speed
-	LostResult                       // I42: a repeated command may get no result
-	LateVerdict                      // I50: the health verdict may be wrong for a while
-	LateBeat                         // I34: Host heartbeats don't count for two election timeouts
-	NoSleep                          // I93: the group need not go to sleep
-	EarlyCopy                        // I74: the copy starts only when all voters know of the move
-	OldMajority                      // I75: an excluded member of an earlier release need not stop; history tests: a name may fork
-	OlderRecovery                    // I75: the recovery and all later leaders run this release
-	UnseenReplica                    // history tests: a drain may miss a group
-	ManySilent                       // history tests: an operator retires the machines that are gone
-	StaleAfterDeletion               // history tests: a stale read may be served for a while
-	OtherSide                        // history tests: an operator removes the excluded replica
-	UpgradeUnderWay                  // history tests: the upgrade is completed before a restore is retried
-	Excuses                          // the number of excuses
+	// LostMajority allows a forced recovery to lose committed entries; see reset.go. Otherwise the simulator does not
+	// destroy the data of a majority (invariants I20, I25).
+	LostMajority Excuse = iota
+	// EarlyLoss keeps tests from destroying a voter until all initial voters have joined the new group.
+	EarlyLoss
+	// SecondFounding keeps the simulator from leaving a majority of the initial voters without data at once, because
+	// they would bootstrap a second group.
+	SecondFounding
+	// SecondLife makes the simulator erase the data of removed members after a downgrade. The group may get a new
+	// unique ID, which their data would not match.
+	SecondLife
+	// UnnoticedRollback covers a member that was restarted from an old copy of its data. The simulator lets it talk
+	// only to a leader that can detect the missing entries.
+	UnnoticedRollback
+	// DamagedState makes availability checks count a member with a damaged snapshot as unhealthy. The simulator damages
+	// only a minority (invariant I38).
+	DamagedState
+	// NobodyMayLead excuses a group from making progress if none of its healthy voters is allowed to become leader
+	// (invariants I33, I38, I92).
+	NobodyMayLead
+	// WitnessAtLimit allows a group to reject commands once the log that a witness keeps for a lagging voter has
+	// reached its size limit (invariant I38).
+	WitnessAtLimit
+	// UnfinishedChange excuses a group from making progress during a membership change, unless the healthy members are
+	// a quorum of both the old and the new voters (invariants I33, I38).
+	UnfinishedChange
+	// StrictMembers covers groups with the option StrictMembership. They must make progress only if every configuration
+	// that a member still uses has a healthy quorum. The simulator also keeps their removed machines running
+	// (invariants I33, I38).
+	StrictMembers
+	// StateWithheld ends a simulation early if the quorum depends on a voter that needs a snapshot, and the leader
+	// can't take one because it is restoring a backup (invariants I33, I38, I92).
+	StateWithheld
+	// BelievedStranger keeps the simulated attacker from sending forged messages to a member that currently trusts
+	// non-members, such as a member without data (invariant I39).
+	BelievedStranger
+	// HostileLearner allows extra elections, and more writes that need a retry, while a learner is malicious
+	// (invariants I34, I38, I39).
+	HostileLearner
+	// HiddenClockJump limits each machine to one clock fault at a time, because two faults could cancel out and go
+	// undetected (invariants I24, I43).
+	HiddenClockJump
+	// SlowHandover allows leadership to move late to the voter with the highest priority. The delay does not count
+	// toward the time to recover from faults (invariants I33, I94).
+	SlowHandover
+	// ForeignPace allows a group that speaks sofa-jraft's protocol to recover from faults more slowly than usual. The
+	// hard time limit still applies (invariant I33).
+	ForeignPace
+	// LostResult allows a retried command to be reported as applied without its result, if the result could not be
+	// stored (invariant I42).
+	LostResult
+	// LateVerdict allows a group's reported health to be wrong for a while after a fault begins or ends (invariant
+	// I50).
+	LateVerdict
+	// LateBeat covers a heartbeat that arrives after its sending process has exited. For two election timeouts, further
+	// heartbeats from that machine need not prevent an election (invariant I34).
+	LateBeat
+	// NoSleep allows an idle group to keep sending messages if one of its peers does not support quiescence (invariant
+	// I93).
+	NoSleep
+	// EarlyCopy covers a member that moves to a new address with a copy of its data. Tests restart the original only
+	// after all voters know of the move (invariant I74).
+	EarlyCopy
+	// OldMajority allows members that a forced recovery has excluded to keep serving if they run an earlier release
+	// (invariant I75). It also allows cut-off processes to keep serving a deleted or replaced group, so that one group
+	// name has two histories.
+	OldMajority
+	// OlderRecovery records that forced recovery is tested only with the current release, both for the recovery itself
+	// and for all later leaders (invariant I75).
+	OlderRecovery
+	// UnseenReplica allows a drain, which moves all replicas off a process, to miss a group if that process has lost
+	// its disk.
+	UnseenReplica
+	// ManySilent lets a test retire dead machines as an operator would. The cluster does not repair itself if so many
+	// are unreachable that the cause may be a partition, and deleting or replacing a group may wait for them.
+	ManySilent
+	// StaleAfterDeletion allows a process that has missed a group's deletion to serve stale reads of that group for a
+	// while.
+	StaleAfterDeletion
+	// OtherSide lets a test delete a replica that a forced recovery has excluded, as an operator would. The cluster
+	// does not delete such a replica by itself.
+	OtherSide
+	// UpgradeUnderWay lets a test finish a rolling upgrade before it retries a restore, because a group rejects a
+	// backup from a newer version.
+	UpgradeUnderWay
+	Excuses // the number of excuses
 )
 
-// String returns the title of the excuse's known limit in docs/ASSUMPTIONS.md.
+// String returns the title under which docs/ASSUMPTIONS.md describes this known limit.
 func (e Excuse) String() string {
 	return [Excuses]string{
 		LostMajority:       "A majority loses its data",
@@ -72,7 +130,8 @@ func (e Excuse) String() string {
 	}[e]
 }
 
-// Excuse returns applies. If applies is true, it records that the run has used the excuse.
+// Excuse records that this test run has relied on the known limit e, if the condition is true. It returns the condition
+// unchanged, so that it can be used inside a check.
 func (h *History) Excuse(e Excuse, applies bool) bool {
 	h.Excused[e] = h.Excused[e] || applies
 	return applies
