@@ -17,7 +17,7 @@ func newBackupHandle(dir string) backupHandle {
 	return bridge.NewBackupHandle(datadir.OpenLastBackup(dir))
 }
 
-// inside implements bridge.Inside.
+// inside implements bridge.Inside, through which package cluster reaches the unexported parts of a Host and its Nodes.
 type inside struct{ *replica.Host }
 
 func (inside) Command(opts []ApplyOption) (bridge.Command, error) {
