@@ -54,11 +54,12 @@ type Config struct {
 	// [tcptransport.WithCompression].
 	CompressRaft bool
 
-	// Password guards the routes below /raft/, except the probes. Requests send it as a bearer token,
-	// or by HTTP Basic authentication with any user name. It does not guard the program's own routes.
-	// It is required unless all addresses are on loopback, or Authorize is set. Without it, those
-	// routes serve only the user that the process runs as; on other systems than Linux, every local
-	// user. So set it if there is a proxy in front.
+	// Password guards the admin routes below /raft/, except the health probes. It does not guard the program's own
+	// routes. Requests send it as a bearer token, or by HTTP Basic authentication with any user name.
+	//
+	// It is required unless all addresses are on loopback, or Authorize is set. Without a password, the admin routes
+	// accept only the OS user that runs this process or, outside Linux, every local user. Set a password if there is a
+	// proxy in front, because its requests look local.
 	Password string
 	// Authorize, if set, authorizes requests below /raft/ instead of Password; see [admin.WithAuthorize].
 	Authorize func(*http.Request) error
@@ -88,24 +89,27 @@ type Config struct {
 	// balancer needs to notice the failing probe.
 	Drain time.Duration
 
-	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
-	// the label [admin.URLLabel] unless they are set. A Transport of your own takes the place of
-	// Addr and Listen, and its TLS and compression are up to you. The default Logger is [slog.Default].
+	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and the label
+	// [admin.URLLabel] unless they are set. If you supply a Transport, it replaces Addr and Listen, and you configure
+	// its TLS and compression yourself. The default Logger is [slog.Default].
 	//
-	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed, unless that would block
-	// commands for more than 50 ms. A negative VerifyInterval disables the comparisons.
+	// If Node.VerifyInterval is 0 and the state machine uses package typed, the members check that their states are
+	// equal about an hour after a change. They skip the check if it would block commands for more than 50 ms. A
+	// negative VerifyInterval disables the checks.
 	//
-	// With Node.Witness, the process has no state and none of the program's routes; see [Run].
+	// With Node.Witness, the process has no state, and serves none of the program's routes; see [Run].
 	Node node.Options
-	// Autopilot is used if it has seeds. The default of Node.Bootstrap is then [node.BootstrapNever]:
-	// the machines wait until an operator runs "raftctl bootstrap".
+	// Autopilot configures automatic membership management. It is enabled if it has seeds, the addresses through which
+	// machines find the group. Node.Bootstrap then defaults to [node.BootstrapNever], so new machines wait until an
+	// operator runs "raftctl bootstrap".
 	Autopilot autopilot.Options
 
 	holdVersion  *uint32 // upper limit for Node.Version, or nil
 	witnessLimit int64   // overrides Node.Snapshot.CatchUpBytes on a witness, unless it is 0
-	neverVerify  bool    // disables even the default comparisons of states
-	environment  error   // errors from reading environment variables in Flags
-	commandLine  *commandLine
+	// neverVerify disables the automatic checks that all members have the same state, which run by default.
+	neverVerify bool
+	environment error // errors from reading environment variables in Flags
+	commandLine *commandLine
 }
 
 // ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. opts are applied after the
@@ -155,7 +159,7 @@ func (c *Config) check() error {
 	return errors.Join(errs...)
 }
 
-// checkRaft returns why the transport between members may not start.
+// checkRaft returns an error if the settings of the transport between members are invalid or insecure.
 func (c *Config) checkRaft() error {
 	host, _, err := net.SplitHostPort(c.addr())
 	if err != nil || isUnspecified(host) {
@@ -177,7 +181,8 @@ func (c *Config) checkRaft() error {
 	return nil
 }
 
-// checkAddresses detects malformed addresses, which would otherwise be reported as hosts beyond loopback.
+// checkAddresses rejects malformed addresses. Without this check, they would be taken for remote hosts, and cause a
+// misleading error about missing TLS.
 func (c *Config) checkAddresses() error {
 	var errs []error
 	check := func(flag string, addrs ...string) {
@@ -215,7 +220,7 @@ func checkListener(flag, addr string) error {
 	return nil
 }
 
-// checkHTTP returns why the HTTP server may not start.
+// checkHTTP returns an error if the settings of the HTTP server are invalid or insecure.
 func (c *Config) checkHTTP() error {
 	if err := checkListener("http", c.httpAddr()); err != nil {
 		return err
@@ -228,7 +233,8 @@ func (c *Config) checkHTTP() error {
 		errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and requests and the password "+
 			"would travel in plain text: use --tls, or --plain-http on a network that you trust", far))
 	}
-	// If any address is reachable from other machines, there may be a proxy in front of the HTTP port.
+	// Require a password if any of the addresses is reachable from other machines. Even an HTTP port on loopback may
+	// then be exposed through a proxy.
 	addrs := []string{c.HTTP, c.Addr, c.Listen}
 	if u, err := url.Parse(c.Node.Labels[admin.URLLabel]); err == nil && u.Host != "" {
 		addrs = append(addrs, net.JoinHostPort(u.Hostname(), u.Port()))

@@ -82,7 +82,8 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	return c
 }
 
-// readSecret returns the service's environment variable for name, or else the content of the file in JRAFT_<NAME>_FILE.
+// readSecret returns a secret from the environment variable <SERVICE>_<NAME>. If that is empty, it reads the file whose
+// path is in the variable JRAFT_<NAME>_FILE.
 func (c *Config) readSecret(name string) string {
 	fileVariable := variableName("jraft_" + name + "_file")
 	secret, file := os.Getenv(c.variable(name)), clean(os.Getenv(fileVariable))
@@ -155,8 +156,8 @@ var (
 	labelInList    = regexp.MustCompile(`^[\w./-]+=[^=]*$`)
 )
 
-// setLabel parses --label. text is a list if every item has the form key=value. Otherwise it is one label whose value
-// contains the separators.
+// setLabel parses --label. It splits the text into several labels at commas, semicolons and spaces, but only if every
+// part has the form key=value. Otherwise the whole text is one label.
 func (c *Config) setLabel(text string) error {
 	list := labelSeparator.Split(labelEquals.ReplaceAllString(strings.TrimRight(text, ",;"), "="), -1)
 	if slices.ContainsFunc(list, func(item string) bool { return !labelInList.MatchString(item) }) {

@@ -10,8 +10,9 @@ import (
 // preferredHeader is the response header with which a leader asks package client to send writes directly to it.
 const preferredHeader = "Raft-Preferred"
 
-// maxPreferredWrites is the number of concurrent writes above which a leader stops asking for more. Under such a load
-// the followers forward writes in large, cheap batches, and it is better that all machines share the work of HTTP and TLS.
+// maxPreferredWrites is the number of concurrent writes above which a leader stops asking clients to send writes
+// directly to it. Under such a load, followers forward writes in large, cheap batches, so it is better to spread the
+// cost of HTTP and TLS over all machines.
 const maxPreferredWrites = 128
 
 // withLeaderHint adds [preferredHeader] to the responses to writes while n leads and is neither busy nor shutting down.

@@ -22,28 +22,28 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Run runs one member of a service until ctx ends, or the process gets SIGINT or SIGTERM. It then
-// shuts down as [Server.Serve] does, and returns nil; a second signal ends the process at once. It
-// returns an error if the member can't start, or fails; see [ExitCode]. It ignores SIGHUP.
+// Run runs one member of a service until ctx ends, or the process gets SIGINT or SIGTERM. It then shuts down as
+// [Server.Serve] does, and returns nil; a second signal ends the process at once. It returns an error if the member
+// can't start, or fails; see [ExitCode]. It ignores SIGHUP.
 //
-// Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits
-// for the other pods before it stops, whatever further signals come, and leaves the group when the
-// pods are scaled down. During a rollout it deletes broken pods of older revisions. See docs/PRODUCTION.md.
+// Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits for the other pods
+// before it stops, even if more signals arrive, and leaves the group when the pods are scaled down. During a rollout it
+// deletes broken pods of older revisions. See docs/PRODUCTION.md.
 //
-// When the member runs, Run calls routes, which registers the program's handlers and returns. Until
-// then they answer 503. Paths below /raft/ belong to package admin.
+// Once the member is running, Run calls the routes function, which must register the program's handlers and return.
+// Until then, requests get the status 503. Paths below /raft/ belong to package admin.
 //
-// With seeds, the member has an autopilot: on its first start it joins the group, or waits for
-// "raftctl bootstrap". Without seeds it is a group of one, which Run allows only on loopback. A
-// program that sets Node.Peers or Node.Bootstrap instead of seeds manages the members itself.
+// If seed addresses are configured (--seeds), package autopilot manages the membership: on its first start the member
+// joins the group, or waits for "raftctl bootstrap". Without seeds the member forms a group of one, which Run allows
+// only on loopback. A program that sets Node.Peers or Node.Bootstrap instead of seeds manages the members itself.
 //
-// With --witness or Node.Witness, the member votes and keeps the log, but has no state. Run does
-// not call routes then. Their requests get the status 503, and so does /raft/readyz; to wait for a
-// witness, ask /raft/readyz?witness=true. Node.Peers must give it the priority [raft.Witness].
+// With --witness or Node.Witness, the member votes and keeps the log, but has no state. Run does not call the routes
+// function then. Requests for the program's paths get the status 503, and so does /raft/readyz; to wait for a witness,
+// poll /raft/readyz?witness=true. Node.Peers must give a witness the priority [raft.Witness].
 //
 // If the flags on the command line are followed by "inspect state", "inspect log" or "inspect verify", Run starts no
 // member. It prints or verifies a backup or the data of a stopped member, and returns. "inspect help" has the details.
-// "inspect" alone, or with an existing path and no such verb, is a usage error.
+// "inspect" alone, or with an existing path but none of these verbs, is a usage error.
 func Run[S any](
 	ctx context.Context, c *Config, app *typed.App[S], routes func(*node.Node, *http.ServeMux),
 ) error {
@@ -55,8 +55,8 @@ func Run[S any](
 	return RunMachine(ctx, &own, app.NewMachine(), routes)
 }
 
-// RunMachine is [Run] for a state machine that does not use package typed. Its version is
-// Node.Version.
+// RunMachine is like [Run], but for a state machine that does not use package typed. Set the state machine's version in
+// config.Node.Version.
 func RunMachine(
 	ctx context.Context, config *Config, m fsm.StateMachine, routes func(*node.Node, *http.ServeMux),
 ) error {
@@ -68,15 +68,18 @@ func RunMachine(
 	return c.run(ctx, c.launch, func(b Backend, mux *http.ServeMux) { routes(b.(*node.Node), mux) })
 }
 
-// running holds the lifecycle functions of a launched member, or of a process of a cluster.
+// running holds the lifecycle functions of a started backend, which is either a single member or a cluster process with
+// many groups.
 type running struct {
-	pilot *autopilot.Pilot            // nil without seeds
-	wait  func() (Backend, error)     // blocks until the backend can serve
-	leave func(context.Context) error // hands over all votes and replicas permanently
+	// pilot manages the group's membership. It is nil if no seed addresses are configured.
+	pilot *autopilot.Pilot
+	wait  func() (Backend, error) // blocks until the backend can serve
+	// leave removes this process from its groups for good, handing its votes and replicas to other processes.
+	leave func(context.Context) error
 	stop  func(context.Context) error
 }
 
-// run completes c, opens the ports, calls launch, and serves until ctx ends or a signal arrives.
+// run fills in the defaults of c, opens the ports, calls launch, and serves until ctx ends or a signal arrives.
 func (c *Config) run(
 	ctx context.Context, launch func(context.Context, *Server) (*running, error),
 	routes func(Backend, *http.ServeMux),
@@ -90,8 +93,8 @@ func (c *Config) run(
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
-	// Let a second signal kill the process, except in a pod. A restarted kubelet repeats its signal, and the kubelet
-	// kills the pod anyway after the grace period.
+	// Let a second signal kill the process, except in Kubernetes. There, a kubelet that restarts sends SIGTERM again,
+	// which must not cut the graceful shutdown short. The kubelet kills the pod anyway after the grace period.
 	if pod == nil {
 		context.AfterFunc(ctx, release)
 	}
@@ -126,12 +129,14 @@ func (c *Config) run(
 		err = r.serve(ctx, server, pod, routes)
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return nil // stopped while waiting for a group
+		// A shutdown was requested while the member was still waiting to join a group. That is not a failure.
+		return nil
 	}
 	return err
 }
 
-// serve serves until ctx has ended and, in Kubernetes, it is this pod's turn to stop. pod is nil outside Kubernetes.
+// serve serves requests until ctx ends. In Kubernetes, where pods take turns to shut down, it then keeps serving until
+// this pod may stop. pod is nil outside Kubernetes.
 func (r *running) serve(
 	ctx context.Context, s *Server, pod *pod, routes func(Backend, *http.ServeMux),
 ) error {
@@ -151,7 +156,9 @@ func (r *running) serve(
 		return errors.Join(err, stop(r.stop))
 	}
 	mux := http.NewServeMux()
-	if !s.config.Node.Witness { // on a witness, skip routes, which may start work that needs the state
+	// Don't register the program's handlers on a witness. The callback may start work that needs the application state,
+	// which a witness lacks.
+	if !s.config.Node.Witness {
 		routes(b, mux)
 	}
 	if pod == nil {
@@ -200,7 +207,8 @@ func (c *Config) complete() error {
 	}
 	if n.Transport == nil {
 		if err := errors.Join(c.environment, c.commandLine.check(), c.checkAddresses()); err != nil {
-			return err // further checks of mistyped settings would give misleading advice
+			// Skip the remaining checks, which would give misleading advice about mistyped settings.
+			return err
 		}
 	}
 	errs := []error{c.check(), c.checkHTTP()}

@@ -67,7 +67,8 @@ type Server struct {
 	endStreams    context.CancelFunc
 
 	ended chan struct{} // closed when the server accepts no more connections
-	cause error         // why it stopped; set before ended is closed
+	// cause is the error with which the HTTP server stopped. It is set before the channel above is closed.
+	cause error
 }
 
 // ListenHTTP opens the HTTP port, and answers probes from that moment on: /raft/healthz with 200,
@@ -124,8 +125,8 @@ func (c *Config) httpHost() string {
 // address for raftctl, and the value for the label [admin.URLLabel].
 func (s *Server) AdminURL() string { return s.url.String() }
 
-// HandleAdmin serves the handler that f returns below /raft/. f must pass on its options, which check the password, and
-// make /raft/readyz fail unless the program's routes are being served:
+// HandleAdmin mounts the admin handler that f creates at /raft/. f must pass the options that it receives to the
+// handler. They check the password, and make /raft/readyz fail unless the program's routes are being served:
 //
 //	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
 func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
@@ -179,7 +180,8 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	switch h, metrics := s.admin.Load(), s.metrics.Load(); {
 	case metrics != nil && r.URL.Path == metricsPath:
 		(*metrics).ServeHTTP(w, r)
-	case isRetry(r): // the admin routes ignore idempotency keys
+	// Reject a retried write. The admin routes ignore idempotency keys, so they could apply it twice.
+	case isRetry(r):
 		fail(w, bridge.ErrKeyIgnored)
 	case h != nil:
 		w.Header().Set(nameHeader, url.PathEscape(s.config.Name))
@@ -193,7 +195,9 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) serveRoutes(w *response, r *http.Request) {
 	if s.config.Node.Witness {
-		w.Header().Set("Connection", "close") // so that a TCP load balancer picks another member
+		// A witness serves no clients. Close the connection, so that a TCP load balancer can send the retry to another
+		// member.
+		w.Header().Set("Connection", "close")
 		fail(w, errWitness)
 		return
 	}
@@ -264,7 +268,8 @@ func (s *Server) serve(
 	if late := s.http.Shutdown(finish); late != nil {
 		s.config.log().Warn("service: aborting the requests that are still open", "error", late)
 	}
-	_ = s.Close() // Shutdown has closed the listener
+	// Close the remaining connections. Ignore the error, because Shutdown has already closed the listener.
+	_ = s.Close()
 	return errors.Join(err, stop())
 }
 
