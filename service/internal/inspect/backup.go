@@ -63,8 +63,8 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 	return p, nil
 }
 
-// eachBackup verifies the backup of the chosen group, and calls use with it. If all is true, it does so concurrently
-// for every group. It returns the name of the groups' cluster.
+// eachBackup verifies the backup of the group that --group selects, and passes it to the callback. With all set to
+// true, it does so concurrently for every group in the archive. It returns the cluster name that the backup records.
 func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File
@@ -112,12 +112,14 @@ func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) e
 	})
 }
 
-// uncompressedFile returns f if a backup can be read from it in place, and otherwise nil. f may be nil.
+// uncompressedFile returns f if it is an uncompressed backup that allows random access, and otherwise nil. f may be
+// nil.
 func uncompressedFile(f *os.File) io.ReaderAt {
 	if f == nil {
 		return nil
 	}
-	if _, err := snapshot.SizeOfExport(io.NewSectionReader(f, 0, 1<<62)); err != nil { // a pipe fails, too
+	// Reading the backup's header at an offset fails if f is compressed, or is a pipe.
+	if _, err := snapshot.SizeOfExport(io.NewSectionReader(f, 0, 1<<62)); err != nil {
 		return nil
 	}
 	return f

@@ -1,8 +1,8 @@
-// Package inspect is the command "inspect" that every program of package service has. It prints the state of a backup
-// or of a stopped member, prints a member's log, and verifies backups.
+// Package inspect implements the "inspect" subcommand of every program that is built on package service. It prints the
+// state of a backup or of a stopped member, prints a member's log, and verifies backups.
 //
-// It feeds the data through the applier that members use, into a state machine that no member runs. So sessions and
-// restores have the same effect as in the group, and no alarm, delivery or background work starts.
+// It applies entries with the same code as a running member, so client sessions and restores have the same effect as in
+// the group. But it starts no member, so the application's timers, event delivery and background work don't run.
 package inspect
 
 import (
@@ -42,9 +42,10 @@ FILE may be compressed with gzip or bzip2, and - is the standard input. Nothing 
 alarm, delivery or background work starts.
 `
 
-// Program is the program whose data is inspected.
+// Program provides the "inspect" subcommand with the application's state machine and standard streams.
 type Program struct {
-	// Machine is a state machine of the application. It is nil if the program does not use package typed.
+	// Machine is the application's state machine, which decodes and prints the inspected data. It is nil if the program
+	// does not use package typed.
 	Machine bridge.Printable
 	// Version is the highest version of the commands that the program knows.
 	Version uint32
@@ -55,11 +56,11 @@ type Program struct {
 
 var helpWords = []string{"help", "-h", "-help", "--help"}
 
-// IsCommand reports whether the words after a program's flags are for [Program.Run].
+// IsCommand reports whether the arguments after a program's flags are an "inspect" command for [Program.Run].
 //
-// A program may have arguments of its own, such as "inspect orders". But an operator who forgets or misspells the verb
-// must not start a member, which would change its data and ring alarms. So "inspect" also counts if it stands alone, or
-// if any later word is an input that exists.
+// Arguments such as "inspect orders" may belong to the application, and don't count. But a mistyped inspect command
+// must not start a member, which would change its data and fire the application's timers. So "inspect" without a valid
+// verb still counts if it stands alone, or if a later argument is "-" or an existing path.
 func IsCommand(args []string) bool {
 	if len(args) == 0 || args[0] != "inspect" {
 		return false
@@ -74,7 +75,7 @@ func IsCommand(args []string) bool {
 
 var errNoVerb = errors.New(`need "state", "log" or "verify", and then a path`)
 
-// request is one run of the command.
+// request holds the parsed arguments and the output of one invocation of "inspect".
 type request struct {
 	Program
 	ctx context.Context
@@ -110,8 +111,9 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// pathHint returns advice for a path that is inside a data directory, and otherwise an empty string. Without the
-// advice, the error about a healthy snapshot file or log segment would only say that it is a corrupt backup.
+// pathHint returns a suffix for error messages if path is inside a member's data directory, and otherwise "". The
+// suffix tells the user to name the whole directory. Without it, an intact snapshot file or log segment would just be
+// reported as a corrupt backup.
 func pathHint(path string) string {
 	dir, err := filepath.Abs(path)
 	for err == nil && path != "-" && dir != filepath.Dir(dir) {
@@ -178,7 +180,8 @@ func (r *request) run() error {
 	if r.path != "-" {
 		info, err := os.Stat(r.path)
 		if err != nil {
-			return errors.Unwrap(err) // the caller names the path
+			// Strip the path from the error, because the caller adds it.
+			return errors.Unwrap(err)
 		}
 		isDir = info.IsDir() && !backupfile.IsUnpacked(r.path)
 	}
@@ -197,7 +200,7 @@ func (r *request) run() error {
 	return r.printBackup()
 }
 
-// note prints a message for the operator to Stderr, apart from the JSON output.
+// note prints a message for the operator. It uses Stderr, so that the message does not mix with the JSON output.
 func (r *request) note(format string, args ...any) {
 	fmt.Fprintln(r.Stderr, escapeText(fmt.Sprintf(format, args...)))
 }
@@ -221,7 +224,8 @@ func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
 	return "", fmt.Errorf("choose one group with --group: it has %s", some(matches))
 }
 
-// hasName reports whether id has the form NAME.TAG-NUMBER that a cluster gives to the group of that name.
+// hasName reports whether id belongs to a group with the given name. A cluster's group IDs have the form
+// NAME.TAG-NUMBER.
 func hasName(id raft.GroupID, name string) bool {
 	const tagBytes = 6
 	suffix, ok := strings.CutPrefix(string(id), name+".")
@@ -256,11 +260,11 @@ type printableError struct{ error }
 // Error implements error.
 func (e printableError) Error() string { return escapeText(e.error.Error()) }
 
-// Unwrap is for [errors.Is].
+// Unwrap returns the original, unescaped error.
 func (e printableError) Unwrap() error { return e.error }
 
-// contextWriter is a writer that fails once its context has ended. That stops the output if the program has caught the
-// operator's signal, and so is not killed by it.
+// contextWriter is a writer that fails once its context is canceled. It lets Ctrl-C stop the output in a program that
+// handles the signal by canceling the context.
 type contextWriter struct {
 	ctx context.Context
 	w   io.Writer

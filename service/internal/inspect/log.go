@@ -21,7 +21,8 @@ type line struct {
 	Index raft.Index `json:"index"`
 	Term  raft.Term  `json:"term"`
 	Time  string     `json:"time,omitempty"`
-	// Commit is "proven" or "unproven".
+	// Commit is "proven" if the data directory shows that the entry was committed, and otherwise "unproven". Members
+	// don't store their commit index, so an unproven entry may be committed too.
 	Commit string `json:"commit"`
 	Kind   string `json:"kind"`
 
@@ -39,7 +40,8 @@ type line struct {
 	Error   string         `json:"error,omitempty"`
 }
 
-// printLog prints the entries. The log does not record their outcomes, so it replays them, as far as that is possible.
+// printLog prints the log entries of a stopped member. The log does not record whether a command succeeded, so printLog
+// finds out by applying the entries again, where possible.
 func (r *request) printLog(d *datadir.Stopped) error {
 	if d.LogError != nil {
 		return fmt.Errorf(`%w; "raftctl dir log" shows the records before the damage`, d.LogError)
@@ -71,8 +73,9 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	})
 }
 
-// replayForLog returns the replay that computes the outcomes of the printed entries, or nil if there can be none. The
-// replay starts early enough to cover as many of those entries as possible.
+// replayForLog prepares a state machine on which the entries from first to last can be applied again, to learn their
+// results. It starts from a state that is old enough to cover as many of them as possible. It returns nil if replaying
+// is disabled or impossible.
 func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *replay {
 	if r.noReplay || r.Machine == nil {
 		return nil
@@ -94,7 +97,8 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	return p
 }
 
-// addOutcome applies an entry. It returns an error if no further entry can be applied.
+// addOutcome applies an entry, and records the result in the output line l. It returns an error if no further entry can
+// be applied.
 func (p *replay) addOutcome(l *line, e *raft.Entry) error {
 	runs := p.machine.Runs()
 	r, err := p.apply(e)
@@ -104,7 +108,8 @@ func (p *replay) addOutcome(l *line, e *raft.Entry) error {
 		l.Outcome, l.Error = bridge.Panicked, panicked.Cause.Error()
 	case err != nil:
 		l.Outcome, l.Error = bridge.Failed, err.Error()
-	case l.Command == "" && (r.value == nil || r.value == apply.ErrRestoreEnded): // the entry has no outcome of its own
+	// The entry is not a command, and has no result to print.
+	case l.Command == "" && (r.value == nil || r.value == apply.ErrRestoreEnded):
 	case r.err != nil && raft.OutcomeOf(r.err) == raft.Committed, r.err == nil && r.at != e.ID():
 		l.Outcome = bridge.Repeated
 	case r.err != nil:
@@ -189,7 +194,8 @@ func describeChunk(data []byte) (string, error) {
 	case c.Number == message.RestorePadding:
 		return "padding up to the index of a backup", nil
 	case c.Number == 0 && len(c.Data) == 0 && !c.Abandon, c.Number == 1 && c.Abandon:
-		// These two entries precede every restore. The entry that really abandons a restore has the number 0.
+		// Before every restore, one member tests the backup. The test logs an empty chunk 0, and a chunk 1 with Abandon
+		// set. An entry that abandons a real restore differs in having the number 0.
 		return "one member tries a backup, which changes no state", nil
 	case c.Abandon:
 		return "the restore is abandoned", nil
@@ -199,7 +205,8 @@ func describeChunk(data []byte) (string, error) {
 	return fmt.Sprintf("piece %d of a backup, %d bytes", c.Number, len(c.Data)), nil
 }
 
-// printLine also escapes the characters that package json leaves alone, although they control a terminal.
+// printLine prints l as one line of JSON. It escapes all unprintable characters, because package json lets some through
+// that could control the terminal.
 func (r *request) printLine(l *line) error {
 	b, err := json.Marshal(l)
 	if err != nil {
