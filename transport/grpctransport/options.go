@@ -24,12 +24,13 @@ type options struct {
 	server        *grpc.Server
 	serverOptions []grpc.ServerOption
 	dialOptions   []grpc.DialOption
-	linger        time.Duration // how long raft's streams stay open after GracefulStop of a shared server
+	// linger is how long Raft's streams stay open after the application calls GracefulStop on a gRPC server that it
+	// shares with this transport.
+	linger time.Duration
 }
 
 func shared(opt mesh.Option) Option { return func(o *options) { opt(o.shared) } }
 
-// Defaults and bounds.
 const (
 	// DefaultMaxMessageBytes is large enough for the largest command that a member accepts by default, 4 MiB.
 	DefaultMaxMessageBytes = mesh.DefaultMaxMessageBytes
@@ -207,7 +208,8 @@ func streamOptions(maxMessageBytes int) []grpc.ServerOption {
 		grpc.StaticStreamWindowSize(mesh.WindowBytes), grpc.StaticConnWindowSize(mesh.WindowBytes),
 		grpc.MaxHeaderListSize(maxHeaderBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
-			MaxConnectionIdle: 2 * time.Minute, // peers close an idle connection after one minute
+			// This is longer than the one minute after which peers close an idle connection themselves.
+			MaxConnectionIdle: 2 * time.Minute,
 			Time:              10 * time.Second,
 			Timeout:           5 * time.Second,
 		}),
