@@ -19,9 +19,11 @@ type caller struct {
 	ctx           context.Context // canceled with the cause when the connection ends
 	cancel        context.CancelCauseFunc
 	wg            sync.WaitGroup
-	requests      chan []byte // encoded records; unbuffered, so that none is sent after its call was abandoned
-	canceled      chan uint32
-	greeting      mesh.Greeting // set before the first request is sent
+	// requests passes encoded requests to the sending goroutine. It is unbuffered, so that a request can't stay queued
+	// and be sent after its caller has given up.
+	requests chan []byte
+	canceled chan uint32
+	greeting mesh.Greeting // set before the first request is sent
 
 	mu    sync.Mutex
 	last  uint32
@@ -31,7 +33,8 @@ type caller struct {
 // call is a call in progress. The field reply is written only while the call is in caller.calls.
 type call struct {
 	reply []byte
-	done  chan error // capacity 1
+	// done receives the call's result. It has capacity 1, so that delivering the result never blocks.
+	done chan error
 }
 
 func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error) {

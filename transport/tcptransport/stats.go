@@ -21,9 +21,10 @@ type Stats struct {
 
 // PeerStats counts the messages to and from one peer address. With [WithCompression], it counts their compressed bytes.
 type PeerStats struct {
-	// Sent messages were passed to a connection. Some may have been lost with a broken connection.
+	// Sent and SentBytes count the messages that were passed to a connection. Some may have been lost with a broken
+	// connection.
 	Sent, SentBytes uint64
-	// Received messages were passed to a member.
+	// Received and ReceivedBytes count the messages from the peer that were delivered to a local member.
 	Received, ReceivedBytes uint64
 	// Dropped counts the messages that were not sent, because the queue was full, the peer was unreachable, or the
 	// message was too large.
