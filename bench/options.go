@@ -177,8 +177,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 	case o.groups != nil:
 		defaults = map[string]string{
 			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
-			// Idle groups send heartbeats less often. The warm-up is long enough for all groups to return to the normal
-			// rate.
+			// Warm up for longer than any group stays at a reduced heartbeat rate.
 			"cells": "128x4096", "time": "10s", "warm": "6s",
 		}
 	case o.servers:
