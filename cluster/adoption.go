@@ -12,13 +12,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process may store groups that the directory group doesn't know, because the directory group was lost or rolled
-// back. The process at once records their names in the directory group, which is called claiming them. But clients
-// reach such a group only after it has been seen to work, because a single replica may be the leftover of a deletion.
+// A process may store groups that are missing from the cluster's catalog, because the directory group, which stores the
+// catalog, was lost or rolled back. The process claims such a group at once: it records the group's name in the
+// catalog. Clients are routed to the group only after it has proved that it can serve requests, because a single
+// replica may be left over from a deleted group.
 
 var errForeign = errors.New("most voters of the group are not processes of this cluster")
 
-// claim records the group of a local replica in the directory group. n is nil if the replica can't be started.
+// claim adds a group that this process stores to the directory group's catalog. n is the local replica, or nil if the
+// replica can't be started.
 func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	claim := directory.Claim{Adopt: directory.Adopt{
 		ID: id, Replicas: []raft.PeerID{c.hostOpts.ID}, Voters: 1, Limit: directory.MaxGroups,
@@ -36,7 +38,8 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		// Format version 1 can record only a group that works, so continue after ErrVersion.
+		// A directory group in format version 1 returns ErrVersion for a group that is not yet known to serve requests.
+		// Continue in that case: the code below checks that the group serves, and proposes the claim again.
 		if err != nil && !errors.Is(err, directory.ErrTaken) &&
 			(n == nil || !errors.Is(err, raft.ErrVersion)) {
 			return err
@@ -63,7 +66,8 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
 	if errors.Is(err, directory.ErrTaken) {
-		return nil // the health verdict reports the group as unlisted
+		// Another group has taken the name. Don't retry: the cluster's health report shows this group as unlisted.
+		return nil
 	}
 	return err
 }
@@ -120,11 +124,12 @@ func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
 	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
 }
 
-// awaitMet delays this process's registration with a new directory group until all processes in c.met are members of
-// that group. The wait is limited.
+// awaitMet waits, for a limited time, until all processes that this one contacted during discovery are members of the
+// directory group. It waits only if that group is new, and is called before this process registers there.
 //
-// A new directory group waits for its members to register. With this delay, it waits for all running processes: its
-// initial voters have contacted the seeds, and the seeds have been in contact with every process.
+// A new directory group must learn of the groups on every running process, but it waits only for its own members to
+// register. Delaying the registration extends that wait to all running processes, because the initial voters have
+// contacted the seed addresses, and the seeds have been in contact with every process.
 func (c *Cluster) awaitMet() {
 	for c.dir.age() < trustTimeouts*c.timeout && !c.met.allAmong(c.members()) {
 		var isNew bool
@@ -135,8 +140,9 @@ func (c *Cluster) awaitMet() {
 	}
 }
 
-// lookUp returns the current record of a name. If the directory group is new, lookUp reports a name as unused only
-// after the processes have had time to claim their groups.
+// lookUp returns the directory group's up-to-date record of the named group. A new directory group may not know all
+// existing groups yet. In that case lookUp gives the processes time to report their groups before it returns an empty
+// record.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
 	for {
@@ -158,14 +164,16 @@ func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, err
 	}
 }
 
-// whyIncomplete returns why the directory group may lack the record of an existing group, or nil.
+// whyIncomplete returns an error if the directory group is so new that some existing groups may still be missing from
+// its catalog.
 func (c *Cluster) whyIncomplete() (why error) {
 	age, settling := c.dir.age(), trustTimeouts*c.timeout
 	if age >= max(settling, c.opts.DeadAfter) {
 		return nil
 	}
 	c.dir.read(func(s *directory.State) {
-		switch awaited, inherits := s.Awaited(c.members()); { // read members here, so that they are no older than s
+		// Call c.members inside this callback, so that the member list is at least as recent as the state s.
+		switch awaited, inherits := s.Awaited(c.members()); {
 		case len(awaited) > 0 && (inherits || age < settling):
 			why = fmt.Errorf("the directory is new, and the processes %v may have groups that it lacks; "+
 				"start them, or wait for Options.DeadAfter", awaited)

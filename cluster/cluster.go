@@ -47,12 +47,14 @@ type Cluster struct {
 
 	router     router
 	repairLoop *repair.Loop
-	filling    atomic.Bool // see beginFilling
+	// filling is true if the process started without replicas, and has not passed a readiness check since.
+	filling atomic.Bool
 
 	life    context.Context // canceled when the process begins to stop
 	end     context.CancelFunc
 	running sync.WaitGroup
-	closers []func() // see atStop
+	// closers are the cleanup functions that run once all members have stopped.
+	closers []func()
 	done    chan struct{}
 }
 
@@ -137,7 +139,8 @@ func (c *Cluster) supervise() {
 	}
 	c.end()
 	var stops sync.WaitGroup
-	stops.Go(func() { _ = c.host.Stop(context.Background()) }) // Cluster.Err reports a failure
+	// The error can be ignored here, because Cluster.Err returns any failure of the Host.
+	stops.Go(func() { _ = c.host.Stop(context.Background()) })
 	if c.pilot != nil {
 		stops.Go(func() { _ = c.pilot.Stop(context.Background()) }) // any failure is already logged
 	}

@@ -26,26 +26,38 @@ import (
 type localCopy struct {
 	bridge.VersionHold
 
-	writing chan struct{} // a lock that covers a whole change, including the journal and the watchers
+	// writing is a mutex that serializes changes of the state. It is held until the change is written to disk and the
+	// watch callbacks have returned.
+	writing chan struct{}
 	journal journal
 	watches []func(directory.Changes)
 
-	current atomic.Bool   // the copy has been up to date at least once since the process started
-	version atomic.Uint32 // the directory group's format version, as applied by the member
-	// keysMayExpire is true while all processes have [expiringKeysLabel].
+	// current is true once this copy has caught up with the directory group for the first time since the process
+	// started.
+	current atomic.Bool
+	// version is the directory group's format version, according to the entries that this process has applied.
+	version atomic.Uint32
+	// keysMayExpire is true while all processes advertise that they support expiring idempotency keys; see
+	// [expiringKeysLabel].
 	keysMayExpire atomic.Bool
 
 	mu      sync.RWMutex
 	applied *directory.State
-	saved   *directory.State                  // the journal's or a fetched state; nil once applied has caught up
-	next    chan struct{}                     // closed at the next change
-	waiters map[string]map[chan struct{}]bool // see follow
-	fetched int                               // how many states have come from other processes
-	// firstSync is when the copy was first brought up to date. The copy contains every command that was committed
-	// before lastSync.
+	// saved is a state that was loaded from disk or fetched from another process. Readers see it until the state
+	// applied from the Raft log has caught up. After that it is nil.
+	saved *directory.State
+	// next is closed and replaced whenever the state changes.
+	next chan struct{}
+	// waiters maps a group name to the channels that are signaled when that group's record changes.
+	waiters map[string]map[chan struct{}]bool
+	// fetched counts how often this copy was replaced by a state fetched from another process.
+	fetched int
+	// firstSync is when this copy first caught up with the directory group. lastSync is when the latest successful sync
+	// began, so the copy contains every command committed before that time.
 	firstSync, lastSync time.Time
-	// lastForget is when the copy last applied a Forget command, or took over a whole state, which may include one.
-	// Every process tracks this time, because any of them may become the directory group's leader.
+	// lastForget is the last time that a process may have been removed from this copy of the directory state. That
+	// happens when a Forget command is applied, or when the whole state is replaced. Every process tracks the time,
+	// because it needs it if it becomes the directory group's leader.
 	lastForget time.Time
 }
 
@@ -76,7 +88,8 @@ func (d *localCopy) read(f func(*directory.State)) {
 	}
 }
 
-// group returns the record of a name, see [directory.State.Resolve].
+// group returns the record of the named group. The record's Phase is empty if there is no such group; see
+// [directory.State.Resolve].
 func (d *localCopy) group(name string) (g directory.Group) {
 	d.read(func(s *directory.State) { g = s.Resolve(name) })
 	return g
@@ -89,8 +102,8 @@ func (d *localCopy) changed() <-chan struct{} {
 	return d.next
 }
 
-// follow returns a channel that is signaled whenever the record of name may have changed, until stop is called. Unlike
-// changed, it ignores changes of other groups.
+// follow returns a channel that is signaled whenever the record of the named group may have changed. Call stop to
+// unsubscribe.
 func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,7 +127,7 @@ func (d *localCopy) watch(f func(directory.Changes)) {
 	d.watches = append(d.watches, f)
 }
 
-// syncMark records the start of an attempt to bring the copy up to date.
+// syncMark records the start of an attempt to bring this process's copy of the directory state up to date.
 type syncMark struct {
 	at      time.Time
 	fetched int
@@ -127,9 +140,11 @@ func (d *localCopy) beginSync() syncMark {
 	return syncMark{at: time.Now(), fetched: d.fetched}
 }
 
-// confirm records that the sync attempt m has succeeded. peers is the state fetched from another process, or nil. A
-// state that d.saved held before the attempt is discarded even if its index is higher, because the directory group may
-// have been rolled back.
+// confirm records that the attempt m to catch up with the directory group has succeeded. If the attempt fetched the
+// state from another process, peers is that state. Otherwise peers is nil.
+//
+// A state that was cached in d.saved before the attempt is discarded even if it has a higher log index, because the
+// directory group may have been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()
@@ -153,28 +168,29 @@ func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	}
 }
 
-// currentWithin reports whether the copy has everything that was committed more than limit ago.
+// currentWithin reports whether this copy of the directory state was known to be up to date less than limit ago.
 func (d *localCopy) currentWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastSync) < limit
 }
 
-// forgotWithin reports whether the directory group may have forgotten a process less than limit ago.
+// forgotWithin reports whether the directory group may have removed the record of a process less than limit ago.
 func (d *localCopy) forgotWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastForget) < limit
 }
 
-// age returns how long ago the copy was first up to date.
+// age returns the time since this copy first caught up with the directory group.
 func (d *localCopy) age() time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.firstSync)
 }
 
-// publish announces a change of the applied state, unless readers still see a newer saved state.
+// publish makes a change that was applied from the Raft log visible to readers. It does nothing while the applied state
+// is still behind d.saved, the cached state that readers see meanwhile.
 func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	if d.saved != nil {
 		if d.applied.Index < d.saved.Index {
@@ -187,7 +203,8 @@ func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	d.announce(ch, steps)
 }
 
-// announce writes a visible change to the journal, and notifies the watchers and waiters.
+// announce writes a change of the directory state to the journal on disk. It then runs the watch callbacks, and wakes
+// the goroutines that wait for a change.
 func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	if ch.All {
 		d.journal.rewrite(cmp.Or(d.saved, d.applied))

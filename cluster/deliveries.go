@@ -16,32 +16,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Deleting a group loses the events that it has not delivered yet, and a deletion is final once the directory group has
-// recorded it. Only the group's leader can check that all events are delivered, and keep new ones out of the log. So
-// Delete first asks that leader to end the group, and records the deletion afterwards.
+// A group may have events that it has yet to deliver to external receivers. Deleting the group would lose them, and a
+// deletion is final once the directory group has recorded it. Only the group's leader can check that all events are
+// delivered, and keep new ones out of the log. So Delete first asks that leader to shut the group down, and records the
+// deletion afterwards.
 
-// endRequest is the prefix of a request to end a group. The time to wait and the group's ID follow the prefix. The
-// request is routed like a command, and a process of release 7 rejects it with raft.ErrFormat.
+// endRequest is the prefix of a request that asks a group's leader to shut the group down once all its events are
+// delivered. The prefix is followed by the time to wait and the group's ID. The request is routed like a command.
+// Release 7 of this library rejects it with raft.ErrFormat.
 //
-// The reply is empty if all events are delivered. Otherwise it says how many events are undelivered, and begins with
-// heldPrefix if retrying is pointless.
+// The reply is empty if all events are delivered. Otherwise it says how many remain. It begins with heldPrefix if the
+// group's deliveries are suspended, so that a retry is pointless.
 const (
 	endRequest = "\xc1end when delivered"
 	heldPrefix = "held: "
 )
 
-// maxEndTimeouts bounds, in election timeouts, how long a group refuses commands for one endRequest.
+// maxEndTimeouts limits, in election timeouts, how long one attempt to delete a group makes the group reject commands
+// while its remaining events are delivered.
 const maxEndTimeouts = 8
 
 // howToDiscard tells users how to delete a group together with its undelivered events.
 const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 
-// mustAwaitDeliveries reports whether a deletion must wait until the group's leader confirms that all events are
+// mustAwaitDeliveries reports whether the deletion of g must wait until g's leader confirms that all events are
 // delivered.
 //
-// It must if the program of any process has a feed. A cluster without feeds must be able to delete a group that is
-// broken, or whose leader runs release 7. But the group may have events of a feed that was removed. So this process then
-// asks the leader once, and waits only if the leader reports undelivered events.
+// The answer is always yes if the application defines an event feed on any process. Otherwise g may still have events
+// from a feed that was since removed, so the leader is asked once, and the answer is yes only if it reports such
+// events. A failed request counts as no, so that a cluster without feeds can delete a group that is broken, or whose
+// leader runs release 7 of this library.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
 	if c.hasFeeds() || c.anyProcess(func(p directory.Process) bool { return p.Labels[feedsLabel] != "" }) {
 		return true
@@ -51,7 +55,8 @@ func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bo
 	}
 	limit := attemptTimeouts * c.timeout
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/4) // leave most of the time for the deletion
+		// Spend at most a quarter of the caller's time on this check, and leave the rest for the deletion itself.
+		limit = min(limit, time.Until(deadline)/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -59,8 +64,8 @@ func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bo
 	return waiting != ""
 }
 
-// endWhenDelivered returns nil once a group has ended with all its events delivered, or when another deletion or a
-// restore has come first.
+// endWhenDelivered asks g's leader, with retries, to shut the group down once all its events are delivered. It also
+// succeeds if a concurrent call deletes or restores the group first.
 func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
 	overtaken := func() bool {
 		now := c.dir.group(g.Name)
@@ -71,7 +76,8 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 	deadline, _ := ctx.Deadline()
 	outcome := raft.NotAppended
 	for wait := c.timeout; !overtaken(); wait = min(2*wait, maxEndTimeouts*c.timeout) {
-		// The leader may wait twice for the given time (see serveEnd), and must still answer before the deadline.
+		// Ask the leader to wait for at most a quarter of the remaining time. It may wait that long twice (see
+		// serveEnd), and its reply must still arrive before the deadline.
 		waiting, err := c.askToEnd(ctx, g, min(wait, time.Until(deadline)/4))
 		switch {
 		case err == nil && waiting == "", overtaken():
@@ -90,7 +96,8 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 
 func whyUndelivered(waiting string, failure error, tooOld bool, ended error) error {
 	if call, ok := errors.AsType[*raft.Error](failure); ok {
-		failure = call.Err // drop the outcome, which describes one attempt and not the whole deletion
+		// Strip the raft.Error wrapper, because its Outcome describes one attempt and not the whole deletion.
+		failure = call.Err
 	}
 	const orDiscard = ", or delete the group with its events by " + howToDiscard
 	switch {
@@ -106,7 +113,8 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	return err
 }
 
-// askToEnd sends one endRequest, and returns the leader's reply.
+// askToEnd asks g's leader once to shut the group down when all its events are delivered. The returned text describes
+// the undelivered events, and is empty if there are none.
 func (c *Cluster) askToEnd(ctx context.Context, g directory.Group, wait time.Duration) (waiting string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*wait+attemptTimeouts*c.timeout)
 	defer cancel()
@@ -120,7 +128,8 @@ func isEndRequest(call *groupCall) bool {
 	return call.op == opApply && bytes.HasPrefix(call.body, []byte(endRequest))
 }
 
-// serveEnd serves an endRequest on the group's leader.
+// serveEnd runs on the leader of a group that is about to be deleted. It waits until the group's events are delivered,
+// and then, if necessary, appends the entry that shuts the group down.
 func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (groupAnswer, error) {
 	r := rpc.Fields{Rest: call.body[len(endRequest):]}
 	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
@@ -133,8 +142,9 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		defer cancel()
 		return m.AwaitDeliveries(ctx, howToDiscard)
 	}
-	// The group accepts commands during the first wait, because a receiver may depend on them. It refuses them during
-	// the second wait, which might otherwise never end under a steady load.
+	// Wait twice for the events to be delivered. During this first wait the group still accepts commands, because the
+	// receiver of an event may need to apply some. During the second wait, below, it rejects commands, so that a steady
+	// load can't keep adding events.
 	await()
 	mayDeliver := m.MayDeliver()
 	if mayDeliver {
@@ -142,7 +152,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	}
 	limited, cancel := context.WithTimeout(ctx, wait+c.timeout)
 	defer cancel()
-	// Once this barrier is applied, so are all commands that the leader has admitted.
+	// Apply an empty entry as a barrier, to wait until all commands that this leader has already accepted are applied.
 	barrier, err := n.Apply(limited, nil, node.NoForward())
 	if err != nil {
 		_, cause := call.judge(err)
@@ -154,13 +164,16 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
-	// Leave it to the directory group to end this group if no event can be appended meanwhile, or if some replicas may
-	// not understand bridge.End.
+	// Don't append the shutdown entry bridge.End if the group can't produce new events anyway, or if some replicas may
+	// be too old to understand the entry. The group then shuts down after the directory group has recorded the
+	// deletion.
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil
 	}
-	// Require the barrier's term. A leader of another term may have accepted commands since the barrier.
+	// Append the shutdown entry only in the term in which the events were checked. A leader of a later term may have
+	// accepted commands that produce new events.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
-	c.replicas.enqueue(call.group) // report the end to the directory group, even if the caller is gone
+	// Reconciling the group reports its shutdown to the directory group, even if the caller of Delete is gone.
+	c.replicas.enqueue(call.group)
 	return groupAnswer{}, err
 }

@@ -18,9 +18,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every process is a member of the directory group, and the autopilot chooses the voters. That member runs outside the
-// Host, on the same transport. So the planner never treats it as an application group, and it never quiesces, which
-// lets its leader know which processes are alive.
+// The directory group is the Raft group that stores the cluster's catalog of groups. Every process runs a member of it,
+// and the autopilot chooses which members vote. The member shares the transport of the process's Host, but runs outside
+// the Host. This keeps the placement planner from treating it as an application group. It also keeps the heartbeats
+// running when the group is idle, so the leader always knows which processes are alive.
 
 const (
 	// attemptTimeouts is the timeout of one request to the directory group, in election timeouts.
@@ -81,8 +82,8 @@ func (c *Cluster) launchDirectory() error {
 	return nil
 }
 
-// bootstrapMode keeps a process that stores a cluster's groups from bootstrapping a directory group automatically. The
-// original directory group may still exist, on a process that starts later.
+// bootstrapMode returns the bootstrap mode for the directory group. It returns BootstrapNever if this process already
+// stores groups of a cluster, because that cluster's directory group may still exist on a process that starts later.
 func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	for id := range c.host.Stored() {
 		if directory.Made(id) {
@@ -160,7 +161,9 @@ func (c *Cluster) proposeOnce(
 	ctx context.Context, n *node.Node, cmd directory.Command,
 ) (refusal, err error) {
 	cmd = cmd.For(c.dir.version.Load())
-	var needs uint32 // format version 1 corresponds to Raft group version 0
+	// needs is the version that the directory group must have to accept cmd. It is 0 for commands of format version 1,
+	// and otherwise equals the command's format version.
+	var needs uint32
 	if cmd.Version() > 1 {
 		needs = cmd.Version()
 	}
@@ -191,7 +194,8 @@ func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) 
 	}
 }
 
-// awaitGroup is await for the record of one name. It returns the last record that it has seen.
+// awaitGroup waits until the locally cached record of the named group satisfies a condition, or ctx ends. It returns
+// the last record that it has seen.
 func (c *Cluster) awaitGroup(
 	ctx context.Context, name string, holds func(directory.Group) bool,
 ) (directory.Group, error) {
@@ -210,15 +214,18 @@ func (c *Cluster) awaitGroup(
 	}
 }
 
-// whileLeading calls f each time that this process has become the directory group's leader, once its copy is current.
-// The context is canceled soon after the leadership ends, so two leaders' calls may overlap.
+// whileLeading calls f each time this process becomes the directory group's leader, after bringing the local directory
+// state up to date. f's context is canceled only shortly after the leadership ends, so f may briefly run on both the
+// old and the new leader.
 func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	c.spawn(func() {
 		n, err := c.member(c.life)
 		if err != nil {
 			return
 		}
-		var term raft.Term // the term for which f was started
+		// term is the term in which this process leads and has started the callback f. It is 0 while the process does
+		// not lead.
+		var term raft.Term
 		stop := func() {}
 		for e := range n.Events(c.life) {
 			leads := e.Status.Role == node.Leader
@@ -243,8 +250,8 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	})
 }
 
-// keepRegistered registers this run of the process with the directory group. It registers again whenever the directory
-// group removes the process's record.
+// keepRegistered registers this process with the directory group after startup, and again whenever the directory group
+// removes the process's record.
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
@@ -261,14 +268,17 @@ func (c *Cluster) keepRegistered() {
 	c.awaitClaims()
 	c.awaitMet()
 	for warned := false; c.await(c.life, missing) == nil; {
-		self.State = keeper.Board().State(self.ID) // the local drain record survives the loss of the process's record
+		// Register with the drain state from the local disk, so that a drained process stays drained even if the
+		// directory group has lost its record.
+		self.State = keeper.Board().State(self.ID)
 		empty, upgraded := c.isNew(), c.upgraded()
 		err := c.propose(c.life, directory.Command{
 			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: empty},
 		})
 		if err == nil && empty && !upgraded && c.drained(self.ID) {
-			// Format version 1 ignores Join.Empty, so end the drain with a separate command. The directory group
-			// rejects that command for a retired process.
+			// A drained process that rejoins with an empty disk should become active again. A directory group in format
+			// version 1 doesn't do that by itself, so send a separate command. The command is rejected if the process
+			// is retired, which is permanent.
 			active := &directory.SetState{ID: self.ID, State: notice.Active}
 			_ = c.propose(c.life, directory.Command{SetState: active})
 		}
@@ -276,7 +286,8 @@ func (c *Cluster) keepRegistered() {
 			warned = true
 			c.log.Error("cluster: this process can't join", "error", errTooManyProcesses)
 		} else if err != nil && !errors.Is(err, directory.ErrFull) {
-			return // the member has ended
+			// Give up, because this process's member of the directory group has stopped.
+			return
 		}
 		if !sleep(c.life, attemptTimeouts*c.timeout) {
 			return

@@ -15,17 +15,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// appliedService replies once this process's local copy has reached a given index.
+// appliedService names the RPC service that replies once this process's copy of the directory state has reached a given
+// log index.
 const appliedService = "applied"
 
-// endGroup appends bridge.End to a group's log, and then reports the end to the directory group. Committing the entry
-// takes a majority of the group's current voters, even if the directory group's replica list is out of date.
+// endGroup shuts down a group that is being deleted: it commits the final command, bridge.End, in the group's log, and
+// then notifies the directory group. Using the log ensures that a majority of the group's current voters takes part,
+// even if the directory group's list of replicas is out of date.
 func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
 		return err
 	}
 	if !hasEnded(n) {
-		// A wrapper of the state machine has swallowed the entry. Cluster.collect ends the group instead.
+		// The shutdown entry was committed, but a wrapper around the state machine did not pass it on. The directory
+		// group's leader completes the deletion instead; see Cluster.collect.
 		return nil
 	}
 	return c.reportEnded(ctx, id)
@@ -40,9 +43,11 @@ func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
 	return c.propose(ctx, directory.Command{Ended: []raft.GroupID{id}})
 }
 
-// collect runs a [directory.Collector] on the leader of the directory group.
+// collect runs on the leader of the directory group. It completes deletions that are stuck, and frees the names of
+// deleted groups for reuse; see [directory.Collector].
 func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
-	// Expiry is one election timeout longer than a process trusts its local copy, to allow for clock drift.
+	// A process may resolve group names from its cache for trustTimeouts election timeouts. A deleted group's name
+	// stays reserved for one election timeout more, to allow for clock drift.
 	collector := directory.Collector{
 		Patience: attemptTimeouts * c.timeout, Expiry: (trustTimeouts + 1) * c.timeout,
 	}
@@ -72,7 +77,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 	}
 }
 
-// poll asks all processes whether their local copies have caught up with this process's.
+// poll asks every process whether its copy of the directory state has reached the log index of this process's copy.
 func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -89,7 +94,8 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 		if errs[i] != nil {
 			poll.Behind = append(poll.Behind, p.ID)
 		}
-		// Only retired processes count as lost. One that is merely considered dead may still serve behind a partition.
+		// Treat a silent process as permanently lost only if an operator has retired it. Any other silent process may
+		// still be serving requests behind a network partition.
 		if p.State == notice.Retired && slices.Contains(silent, p.ID) {
 			poll.Lost = append(poll.Lost, p.ID)
 		}

@@ -10,14 +10,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// expiringKeysLabel is set on the directory group's member in each process that understands typed.ExpiringKey.
+// expiringKeysLabel advertises that a process supports typed.ExpiringKey. The process sets the label on its member of
+// the directory group.
 //
-// No group may use such keys before all processes have the label. An older process could not take over a replica of
-// that group, and would forward requests without their expiry. This is a label and not a new format version, so that
-// clusters that never use such keys can still roll back.
+// No group may use expiring keys until all processes have the label, because an older process could not run a replica
+// of such a group, and would drop the expiry from requests that it forwards. Using a label instead of a new format
+// version lets clusters that never use these keys roll back to an older release.
 const expiringKeysLabel = "jraft/expiring-keys"
 
-// withFeatures returns labels plus [expiringKeysLabel], unless that would exceed the limits on labels.
+// withFeatures returns labels plus [expiringKeysLabel], which advertises support for expiring idempotency keys. It
+// returns labels unchanged if there is no room for another label.
 func withFeatures(id raft.PeerID, labels map[string]string) map[string]string {
 	more := maps.Clone(labels)
 	more[expiringKeysLabel] = "1"
@@ -36,8 +38,8 @@ func allUnderstandExpiringKeys(conf *raft.Configuration) bool {
 // KeysMayExpire implements bridge.Router.
 func (r *route) KeysMayExpire() bool { return r.c.dir.keysMayExpire.Load() }
 
-// feedsLabel is set in the directory group's record of each process whose program has a feed. The record outlasts the
-// process for as long as a group may have a replica there.
+// feedsLabel marks the processes whose application defines an event feed. It is stored in the directory group's record
+// of the process, so it remains visible after the process dies, for as long as a group may have a replica there.
 const feedsLabel = "jraft/feeds"
 
 // recordLabels returns the labels for this process's record in the directory group.
@@ -55,7 +57,7 @@ func (c *Cluster) hasFeeds() bool {
 	return bridge.Find[bridge.Delivering](c.router.sample).MayDeliver()
 }
 
-// anyProcess reports whether the local copy lists a process for which matches returns true.
+// anyProcess reports whether any process in the locally cached directory state satisfies the predicate.
 func (c *Cluster) anyProcess(matches func(directory.Process) bool) (found bool) {
 	c.dir.read(func(s *directory.State) { found = slices.ContainsFunc(s.Processes(), matches) })
 	return found

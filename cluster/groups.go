@@ -34,7 +34,9 @@ func (c *Cluster) Create(ctx context.Context, name string) error {
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
 	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
-		return raft.NotAppended, err // the exception for Ready groups is for adopted ones, whose names may be invalid
+		// An invalid name is an error unless the group already exists. A group that was created elsewhere and then
+		// adopted by the cluster may have such a name.
+		return raft.NotAppended, err
 	}
 	g, err := c.lookUp(ctx, name)
 	if err != nil {
@@ -76,8 +78,9 @@ func tooManyGroups(limit int) error {
 var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
 	"created and deleted meanwhile")
 
-// record proposes a creation. It retries only while the name's record is unchanged, so that it can't recreate a group
-// that its first attempt created and someone else then deleted.
+// record proposes a Create command to the directory group. After an attempt with an unknown outcome, it retries only if
+// the record for that group name has not changed. Otherwise a retry could recreate a group that the first attempt had
+// created, and that someone else has since deleted.
 func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	touched, stop := c.dir.follow(create.Name)
 	defer stop()
@@ -102,7 +105,8 @@ func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	return cmp.Or(err, refusal)
 }
 
-// awaitRoom waits until a name could be recorded, and returns how many groups the cluster may have.
+// awaitRoom waits until no group of this name is being deleted or restored, and enough processes have joined to place a
+// new group. It returns the maximum number of groups that the cluster can hold.
 func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err error) {
 	if g, err := c.awaitGroup(ctx, name, settled); err != nil && g.Phase == directory.Restoring {
 		return 0, fmt.Errorf("%w: %w", err, errRestoring)
@@ -127,7 +131,7 @@ func (c *Cluster) awaitProcesses(ctx context.Context) (limit int, err error) {
 	return limit, nil
 }
 
-// settled reports whether a name waits neither for a deletion nor for a restore.
+// settled reports whether g is neither being deleted nor being restored.
 func settled(g directory.Group) bool {
 	return g.Phase != directory.Deleting && g.Phase != directory.Restoring
 }
@@ -159,23 +163,25 @@ func whyNotDeleted(g directory.Group) string {
 		"for those that are gone for good. %s", g.Replicas, directory.RetireDanger)
 }
 
-// Delete deletes a group for good, with all its data. It returns when the group has ended: no
-// command and no linearizable query succeeds any more. The replicas are deleted soon, or when their
-// processes return. The name can then be used for a new, empty group. If there is no such group,
-// that is no error.
+// Delete permanently deletes a group and all its data. When it returns, no command and no linearizable query on the
+// group succeeds any more, and the name can be used for a new, empty group. The replicas are deleted soon after, or
+// when their processes come back. Deleting a group that does not exist is not an error.
 //
-// If the group has deliveries, Delete first lets them finish, and the group refuses some commands meanwhile. That
-// includes deliveries which the group has begun, and which this program does not have. If events still wait after a
-// minute or when ctx ends, or any process's program has a feed and the group can't tell, the error wraps
-// [typed.ErrUndelivered], and the group continues. [Cluster.Discard] deletes it anyway.
+// If the group delivers events to receivers, Delete first waits until all events are delivered, and the group rejects
+// some commands meanwhile. It waits for every delivery that the group has begun, even one that this program does not
+// define. If events remain after a minute or when ctx ends, the error wraps [typed.ErrUndelivered], and the group keeps
+// running. The same happens if the group can't report whether events remain, and the program of any process defines a
+// feed. [Cluster.Discard] deletes such a group anyway.
 //
-// Delete waits until ctx ends for the directory group, and for a majority of the group. A group that has no majority,
-// or hangs, ends when every process that may have a replica has learned of the deletion, or was retired by an operator.
-// If [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by itself. It is
-// safe to call again, unless the name has been created again since.
+// Delete needs the directory group and a majority of the group itself, and waits for them until ctx ends. If the group
+// has no majority or hangs, Delete instead waits until every process that may have a replica has learned of the
+// deletion, or has been retired by an operator. If [raft.OutcomeOf] returns Committed for the error, the deletion has
+// begun, and the cluster completes it by itself. It is safe to call Delete again, unless a new group has been created
+// under the name.
 //
-// Retired processes that are only cut off may go on acknowledging writes of the deleted group. So a retired process
-// keeps its replica, and [Cluster.Health] reports that until an operator discards the replica.
+// A retired process that is still running behind a network partition may go on acknowledging writes to the deleted
+// group. To preserve those writes, a retired process keeps its replica, and [Cluster.Health] reports the replica until
+// an operator discards it.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -183,9 +189,9 @@ func (c *Cluster) Delete(ctx context.Context, name string) error {
 	return callError("delete", name, outcome, err)
 }
 
-// Discard is [Cluster.Delete] without the wait for deliveries: events that are not delivered yet are lost. Use it for a
-// copy of a group that is on hold (see [typed.Release]), or for a group whose delivery, receiver or majority is gone
-// permanently.
+// Discard is like [Cluster.Delete], but does not wait for the group's events to be delivered, so undelivered events are
+// lost. Use it when the wait could never end: for a restored copy of a group whose deliveries are on hold (see
+// [typed.Release]), or when the delivery's definition, its receiver or the group's majority is permanently gone.
 func (c *Cluster) Discard(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -225,14 +231,16 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 	return raft.Committed, err
 }
 
-// Groups returns the sorted names of the groups. A group is listed from the end of its creation to the end of its
-// deletion. The list reflects every Create and Delete that has returned before, on any process. So Groups waits until
-// ctx ends for the directory group to answer and, if that is new, to adopt the existing groups.
+// Groups returns the sorted names of the groups. A group is listed from when its creation completes until its deletion
+// completes. The list reflects every Create and Delete that has already returned on any process.
+//
+// Groups needs an answer from the directory group, and waits for it until ctx ends. If the directory group is new,
+// Groups also waits until it has registered the groups that already exist.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// The result does not matter. Looking up an unused name blocks until a new directory group has adopted the existing
-	// groups.
+	// Look up an unused name only for the side effect: the lookup blocks until the list of groups is up to date, and
+	// until a new directory group has registered the groups that already exist.
 	if _, err := c.lookUp(ctx, ""); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
 	}
@@ -248,9 +256,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// resolve returns the record of a Ready group, which may be stale. It contacts the directory group only if the local
-// copy has no such record. It waits for a deletion to finish, because until then another process may still get an
-// answer from the group.
+// resolve returns the possibly stale record of the named group, if the group is Ready. It contacts the directory group
+// only if no such record is cached locally. If the group is being deleted, resolve returns ErrNoGroup only after the
+// deletion completes, because the group may still be answering other processes.
 func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil

@@ -18,16 +18,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A deletion or a restore does not wait for a retired process that is silent. If that process is only cut off, it may
-// acknowledge writes after the group's name has gone to another group. The process can't tell afterwards whether the
-// deletion has waited for it: even bridge.End may follow such writes in the log. So a retired process never erases its
-// replica of a deleted group. It stops the replica, and reports it until an operator discards it.
+// A process that an operator has retired never erases its replica of a deleted group. It stops the replica, and reports
+// it until an operator discards it.
 //
-// A marker file records each kept replica. Without the marker, the deleted group could run again and claim its name
-// after the loss of the directory group.
+// The reason is that deletions and restores don't wait for a retired process that is silent. If the process is only
+// partitioned, it may go on acknowledging writes that no other group has. It can't tell afterwards whether that has
+// happened, because even the group's shutdown entry (bridge.End) may follow such writes in the log.
+//
+// A marker file records each kept replica. Without the file, the deleted group could start again and take back its name
+// if the directory group were lost.
 
-// mustKeep reports whether this process stores a replica of the deleted group id that only an operator may erase. The
-// directory group records a retirement before any deletion that relies on it, so the local copy is recent enough.
+// mustKeep reports whether the local replica of a deleted group must stay on disk until an operator erases it, which is
+// the case on a retired process. The cached directory state is recent enough to decide: if the deletion skipped this
+// process as retired, the retirement precedes the deletion in the directory group's log.
 func (c *Cluster) mustKeep(id raft.GroupID) bool {
 	retired := c.ownNotice() == notice.Retired
 	c.dir.read(func(s *directory.State) { retired = retired || s.Retired(c.hostOpts.ID) })
@@ -58,7 +61,8 @@ func (c *Cluster) keep(id raft.GroupID) error {
 
 func (c *Cluster) keptPath() string { return filepath.Join(c.hostOpts.Dir, "kept") }
 
-// markKept creates the marker file of a replica. The name is hexadecimal, because some file systems ignore case.
+// markKept creates a file which records that the replica of a deleted group is kept on disk, and must not run. The file
+// name is the group ID in hexadecimal, because some file systems ignore case.
 func (c *Cluster) markKept(id raft.GroupID) error {
 	if err := os.MkdirAll(c.keptPath(), 0o700); err != nil {
 		return err
@@ -69,8 +73,8 @@ func (c *Cluster) markKept(id raft.GroupID) error {
 	return errors.Join(vfs.OS().SyncDir(c.keptPath()), vfs.OS().SyncDir(c.hostOpts.Dir))
 }
 
-// loadKept reads the marker files. A marker that outlasts its replica is harmless, because a retired process gets no
-// new replicas.
+// loadKept reads the marker files that list the deleted groups whose replicas stay on disk. A marker that remains after
+// its replica was erased is harmless: only retired processes have markers, and they get no new replicas.
 func (c *Cluster) loadKept() error {
 	markers, err := os.ReadDir(c.keptPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -17,10 +17,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// operator lets admin.ClusterHandler operate the Cluster that embeds it.
+// operator is embedded in Cluster to give admin.ClusterHandler access to the cluster's internals, without exporting a
+// field or method.
 type operator = clusterhealth.Handle
 
-// operatorService carries the requests of package relay.
+// operatorService names the RPC service through which processes relay admin HTTP requests to each other; see package
+// relay.
 const operatorService = "operator"
 
 func (c *Cluster) startOperator() error {
@@ -137,7 +139,9 @@ func (c operated) RepairStatus() *clusterhealth.RepairStatus {
 // Adopt implements [clusterhealth.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	name, _ := c.Stray(g.Group)
-	life, _ := strconv.ParseUint(g.Life, 16, 64) // empty if the group has no life ID
+	// Ignore the error: g.Life is empty if the group has no life ID (the random ID chosen at bootstrap), which yields
+	// 0.
+	life, _ := strconv.ParseUint(g.Life, 16, 64)
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
 		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
 		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups, Life: life,
@@ -174,7 +178,8 @@ func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
 
-// order proposes an operator's command. An error says whether the command may have taken effect.
+// order proposes an operator's command to the directory group. An error has the outcome NotAppended if the command was
+// rejected, and Unknown if it may have taken effect.
 func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
 	err := c.propose(ctx, cmd)
 	for _, refusal := range []error{

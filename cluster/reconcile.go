@@ -10,8 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reconcile bootstraps, ends or deletes the local replica of a group, as the local copy requires. That is safe even if
-// the copy is stale: a deletion is final, and a bootstrap needs a permit (see replicas.permits).
+// reconcile bootstraps, shuts down or deletes the local replica of a group, to match this process's copy of the
+// directory state. A stale copy does no harm: deletions are never undone, and a process is allowed to bootstrap each
+// group only once (see replicas.permits).
 func (c *Cluster) reconcile(id raft.GroupID) error {
 	permit, current := c.replicas.takePermit(id), c.dir.current.Load()
 	st := c.recordOf(id)
@@ -26,9 +27,10 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 		c.log.Warn("cluster: this process stores another group than the one that the cluster has "+
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
-	// An initial voter without a permit has restarted. It takes part with an empty replica, which can't bootstrap the
-	// group by itself. It waits for a current copy first, because a stale copy may only be replaying the Founding
-	// phase.
+	// founder is true if this process is an initial voter of a group that is being bootstrapped. If the process has
+	// restarted since it was chosen, it has lost its permit to bootstrap, and joins with an empty replica instead. It
+	// does so only once its directory state is up to date, because an old state may show a bootstrap that finished long
+	// ago.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
@@ -36,8 +38,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	if !runs && (stored || founder || permit != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
 		if permit != nil {
-			// Start the replica even if the other initial voters have finished the bootstrap, because their
-			// configuration lists it as a voter.
+			// Bootstrap only if the group is still being created. If the other initial voters have already finished,
+			// the replica starts empty: it is still needed, because the group's configuration lists it as a voter.
 			if o.Peers = peersOf(permit); founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
@@ -62,7 +64,9 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	}
 	c.replicas.unstarted.Delete(id)
 	switch {
-	case g.Counted(): // the local replica has another life ID, so it is not the deleted group's
+	// A deletion is waiting for the processes to drop their replicas. The local replica belongs to a different group
+	// that has the same ID, so report that there is nothing to drop.
+	case g.Counted():
 		return c.reportDropped(id, g)
 	case n != nil && st.givenUp:
 		return c.dropUnused(id, n)
@@ -103,7 +107,8 @@ func peersOf(founders []directory.Founder) (peers []raft.Peer) {
 	return peers
 }
 
-// dropDeleted deletes the replica of a deleted group, or only stops the replica if it must be kept.
+// dropDeleted erases the local replica of a deleted group. On a retired process it only stops the replica, and leaves
+// the data for an operator; see kept.go.
 func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	drop := c.remove
 	if c.mustKeep(id) {
@@ -116,7 +121,8 @@ func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	return c.reportDropped(id, g)
 }
 
-// reportDropped tells the directory group that this process runs no replica, if a deletion is waiting for that.
+// reportDropped notifies the directory group that this process no longer runs a replica of the deleted group g. It does
+// nothing unless the deletion is waiting for this process's confirmation.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil
@@ -148,20 +154,27 @@ type milestone int
 
 const (
 	noMilestone milestone = iota
-	founding              // the group has committed an entry
-	claiming              // a group that the directory group lacks exists; a second report says that it works
-	restoring             // the group has restored its backup
-	ending                // the group has committed its last entry
+	// founding is reached when a new group has committed its first entry.
+	founding
+	// claiming applies to a stored group that the directory group does not know. The replica reports first that the
+	// group exists, and later that it serves requests.
+	claiming
+	// restoring is reached when a group that was created for a restore has applied its backup.
+	restoring
+	// ending is reached when a group that is being deleted has committed the entry that shuts it down.
+	ending
 )
 
-// reporter is a goroutine that waits for a replica to reach a milestone, and reports it to the directory group.
+// reporter is a goroutine that waits for an event in a replica's lifecycle, such as the end of the bootstrap, and
+// reports the event to the directory group.
 type reporter struct {
 	milestone milestone
 	replica   *node.Node
 	cancel    context.CancelFunc
 }
 
-// setReporter gives a replica the reporter for a milestone, and cancels any other.
+// setReporter ensures that a goroutine is running which notifies the directory group when replica n reaches the
+// lifecycle event e. A group has at most one such goroutine, so any other is canceled.
 func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	r := &c.replicas
 	r.mu.Lock()
@@ -187,8 +200,9 @@ func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	})
 }
 
-// reportFounded tells the directory group that a new group has committed an entry. If the replica already has data, the
-// directory group must have been rolled back, and the report is sent at once.
+// reportFounded waits until a new group has committed an entry, and then marks the group Ready in the directory group.
+// It skips the wait if the replica already has application data. Such a group was Ready before, and looks new only
+// because the directory group was rolled back.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.recordOf(id); st.Staged() {
@@ -197,7 +211,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 		if _, err := n.Read(ctx); err != nil {
 			return err
 		}
-		// Followers report later. The leader's report is enough, unless it can't reach the directory group.
+		// A follower waits one election timeout before it reports the group as Ready. Its report is needed only if the
+		// group's leader can't reach the directory group.
 		if n.Status().Role != node.Leader && !sleep(ctx, c.timeout) {
 			return ctx.Err()
 		}
@@ -205,8 +220,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 	return c.propose(ctx, directory.Command{Ready: id})
 }
 
-// awaitVersion waits briefly until the configuration of a group that is staged for a restore has the program's version.
-// Until then the group would reject backups of that version.
+// awaitVersion waits, for a limited time, until n's group has raised its version to the application's version. A group
+// that was created to receive a backup needs this, because it rejects backups that are newer than its own version.
 func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -214,8 +229,8 @@ func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	}
 }
 
-// locateAll passes the addresses of the processes to all local replicas, if any address differs from the one in the map
-// before. It returns the current addresses.
+// locateAll passes the current addresses of the processes to all local replicas, if an address has changed. It returns
+// the current addresses, which the caller passes to the next call for comparison.
 func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
 	now, moved := map[raft.PeerID]string{}, false
 	var peers []raft.Peer

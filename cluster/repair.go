@@ -43,15 +43,18 @@ func (c operated) Ready(ctx context.Context) error {
 	}
 	err := c.repairLoop.Ready(ctx)
 	if err == nil && c.filling.Swap(false) {
-		_ = vfs.OS().Remove(c.fillingPath()) // a leftover file only makes the next start's readiness check stricter
+		// Remove the file that marks this process as still waiting for its first replicas. A failure is harmless: it
+		// only makes the readiness check stricter after the next start.
+		_ = vfs.OS().Remove(c.fillingPath())
 	}
 	return err
 }
 
 func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
 
-// beginFilling reports whether the process started without replicas, and has not been ready since. The answer is stored
-// in a file, because the process may restart after receiving only some of its replicas.
+// beginFilling reports whether the process is still receiving its first replicas: it started without any, and has not
+// passed a readiness check since. It records that state in a file, because the process may restart after receiving only
+// some of the replicas.
 func (c *Cluster) beginFilling() bool {
 	files := vfs.OS()
 	empty := len(slices.Collect(c.host.Stored())) == 0
@@ -89,14 +92,15 @@ func (c *Cluster) ownNotice() notice.State {
 	return ""
 }
 
-// isNew reports whether the process has an empty data directory. It also checks for replicas, because release 6 stores
-// no drain record for an active process.
+// isNew reports whether the process has an empty data directory: it stores neither its drain state nor any replica. The
+// drain state alone would not tell, because release 6 of this library stores none for an active process.
 func (c *Cluster) isNew() bool {
 	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
 }
 
-// keepNotice copies this process's drain state from the directory group to the local disk. So a drain survives the loss
-// of the directory group, and ends when the disk is replaced.
+// keepNotice keeps copying this process's drain state (active, drained or retired) from the directory group to the
+// local disk. With the state on its disk, the process stays drained if the directory group is lost, but not if the disk
+// is replaced.
 func (c *Cluster) keepNotice() {
 	keeper := notice.Unwrap(c.host)
 	var p directory.Process
@@ -106,7 +110,9 @@ func (c *Cluster) keepNotice() {
 	}
 	for c.await(c.life, differs) == nil {
 		var err error
-		if c.ownNotice() == notice.Retired { // a retirement is permanent, so the directory group was rolled back
+		// The local disk says that this process is retired, but the directory group disagrees. Retirement is permanent,
+		// so the directory group must have been rolled back. Record the retirement there again.
+		if c.ownNotice() == notice.Retired {
 			err = c.propose(c.life,
 				directory.Command{SetState: &directory.SetState{ID: p.ID, State: notice.Retired}})
 		} else {

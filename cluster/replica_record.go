@@ -8,17 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replicaRecord holds what the local copy says about this process's replica of a Raft group.
+// replicaRecord describes this process's replica of a Raft group, according to the locally cached directory state.
 type replicaRecord struct {
-	directory.Group      // zero if there is no record
-	dead, givenUp   bool // see directory.State.Dead and GivenUp
-	// otherLife is true if the record describes an adopted group, and the local replica has the same group ID but
-	// another life ID.
+	// Group is the directory group's record of the group, or zero if it has none.
+	directory.Group
+	// dead is true if the group was deleted. givenUp is true if its bootstrap was abandoned.
+	dead, givenUp bool
+	// otherLife is true if the local replica belongs to a different group than the one that the cluster has adopted
+	// under this group ID. The two were bootstrapped separately, so their random life IDs differ.
 	otherLife bool
-	// claimable is true if this process should report the group to the directory group. Either the directory group has
-	// not seen the group work yet, or it has no record of the group and the name is free.
+	// claimable is true if this process should register the group with the directory group. That is the case if the
+	// group is unknown there and its name is free, or if it is recorded but not yet confirmed to serve requests.
 	claimable bool
-	// kept is true if this process has kept the replica after a deletion, which the local copy may no longer show.
+	// kept is true if the group was deleted, but this process has left the replica on disk for an operator. It stays
+	// true even if the directory group loses its record of the deletion.
 	kept bool
 }
 
@@ -45,8 +48,8 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 	return st
 }
 
-// hasData reports whether a replica stores a command or a snapshot. If so, its group was once Ready, whatever the
-// directory group says.
+// hasData reports whether a replica stores a command or a snapshot. Only fully created groups get requests, so data
+// proves that the group's creation was completed, even if the directory group says otherwise.
 func (c *Cluster) hasData(n *node.Node) (bool, error) {
 	return bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host).HasData(n)
 }

@@ -27,22 +27,26 @@ type replicas struct {
 	// kept has the IDs of the deleted groups whose replicas only an operator may erase. See Cluster.keep.
 	kept sync.Map
 
-	mu        sync.Mutex
-	all       bool // every group must be reconciled
-	addresses bool // the processes' addresses must be checked for changes
+	mu  sync.Mutex
+	all bool // every group must be reconciled
+	// addresses is true if a process's address may have changed, and the replicas have yet to be told.
+	addresses bool
 	queue     []raft.GroupID
-	due       map[raft.GroupID]bool // the groups that are queued, or will be queued once they are no longer busy
-	busy      map[raft.GroupID]bool
-	failed    map[raft.GroupID]bool // the groups to retry, whose failure is already logged
-	// permits holds the groups that this process may bootstrap. The process gets a permit when it applies the entry
-	// that names its current run ID as an initial voter, which happens only once. Starting the replica consumes the
-	// permit. So the process never bootstraps a group twice, even after a log replay, a restore of the directory group,
-	// or a lost disk.
+	// due holds the groups that need reconciling. Each is in the queue, or is queued when its current reconciliation
+	// ends.
+	due    map[raft.GroupID]bool
+	busy   map[raft.GroupID]bool
+	failed map[raft.GroupID]bool // the groups to retry, whose failure is already logged
+	// permits maps each group that this process may bootstrap to the group's initial voters. A permit is added when the
+	// process applies the directory entry that makes it an initial voter, and is used up when the replica starts. The
+	// entry names the process by an ID that changes with every restart. So the process never bootstraps a group twice,
+	// even after a log replay, a restore of the directory group, or a lost disk.
 	permits   map[raft.GroupID][]directory.Founder
 	reporters map[raft.GroupID]reporter
 }
 
-// startReplicas starts the stored replicas, and then begins to reconcile them with the local copy.
+// startReplicas starts the replicas that are stored on disk, and the goroutine that keeps them in line with the
+// directory group's state.
 func (c *Cluster) startReplicas() error {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
@@ -55,7 +59,8 @@ func (c *Cluster) startReplicas() error {
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
-			c.replicas.unstarted.Store(id, true) // reconcile retries, and logs the error
+			// Cluster.reconcile tries to start the replica again later, and logs the error if that fails too.
+			c.replicas.unstarted.Store(id, true)
 		}
 	}
 	c.dir.watch(c.noteChanges)
@@ -63,15 +68,18 @@ func (c *Cluster) startReplicas() error {
 	return nil
 }
 
-// startReplica is admin.Replicas.Start. It refuses if the group is deleted, or the process drained.
+// startReplica starts a replica on request of package placement; it implements admin.Replicas.Start. It fails if the
+// group is deleted, or if this process is drained.
 func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
 	defer cancel()
-	// A drained process may still start a stored replica, because package placement starts it before deleting it.
+	// A drained process accepts no new replicas, but may start one that is already on its disk. Package placement has
+	// to start such a replica in order to delete it.
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
 	if !c.upgraded() {
-		// In format version 1, a deletion counts the remaining replicas, so register the new replica first.
+		// Register the new replica with the directory group before starting it. In format version 1, the deletion of a
+		// group waits only for the registered replicas.
 		err = c.propose(ctx,
 			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
@@ -85,8 +93,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	return n, err
 }
 
-// runReplica starts a replica with the application's state machine. It uses only Group, Peers, Bootstrap and FirstIndex
-// of o. It rejects a group that the local copy knows to be deleted.
+// runReplica starts a replica with the application's state machine. It uses only the fields Group, Peers, Bootstrap and
+// FirstIndex of o. It fails if this process knows that the group was deleted.
 func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if st := c.recordOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
@@ -105,7 +113,9 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	}
 	if c.opts.Configure != nil {
 		if c.opts.Configure(name(), &all); all.Version < c.version {
-			// This call is early enough, because stored replicas start before the directory group's member does.
+			// The application holds this group at an older version, so keep the directory group's version from rising
+			// too. The hold comes in time, because stored replicas start before this process's member of the directory
+			// group.
 			c.dir.HoldVersion()
 		}
 	}
@@ -140,7 +150,7 @@ func (r *replicas) enqueue(ids ...raft.GroupID) {
 	r.add(ids...)
 }
 
-// add is enqueue for a caller that has the lock.
+// add queues groups for reconciliation. The caller must hold r.mu.
 func (r *replicas) add(ids ...raft.GroupID) {
 	for _, id := range ids {
 		if !r.due[id] && !r.busy[id] {
@@ -151,7 +161,7 @@ func (r *replicas) add(ids ...raft.GroupID) {
 	nudge(r.wake)
 }
 
-// dispatch hands the groups in the queue to goroutines, one at a time for each group.
+// dispatch starts a goroutine to reconcile each queued group. A group is never reconciled by two goroutines at once.
 func (c *Cluster) dispatch() {
 	r := &c.replicas
 	addresses := map[raft.PeerID]string{}

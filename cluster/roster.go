@@ -25,7 +25,8 @@ func (c roster) Peers() (peers []raft.Peer) {
 // Find implements [rpc.Roster].
 func (c roster) Find(id raft.PeerID) (raft.Peer, error) { return c.reach(id, raft.Peer{}) }
 
-// detourService is the service with which release 7 forwards requests. It carries only routed calls.
+// detourService names the RPC service with which release 7 of this library forwards requests around a failed link. It
+// carries only commands and queries for groups.
 const detourService = "detour"
 
 // LegacyForward implements [rpc.Roster].
@@ -33,7 +34,8 @@ func (roster) LegacyForward(to raft.PeerID, service string, body []byte) (string
 	switch service {
 	case groupService, watchService:
 	case rpc.PingService:
-		// No Host has the directory group, so a running process rejects this query at once.
+		// Release 7 can't forward a ping, so send a query for the directory group instead. That group runs outside the
+		// Host, so a live process rejects the query at once, which serves as the ping's answer.
 		body = (&groupCall{op: opQuery, group: directory.GroupID}).encode()
 	default:
 		return "", nil, false
@@ -41,7 +43,8 @@ func (roster) LegacyForward(to raft.PeerID, service string, body []byte) (string
 	return detourService, encodeDetour(to, body), true
 }
 
-// serveDetour forwards a routed call for a process of release 7.
+// serveDetour forwards a command or query to another process, on behalf of a sender that runs release 7 of this
+// library.
 func (c *Cluster) serveDetour(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error) {
 	to, encoded, err := decodeDetour(body)
 	var call groupCall

@@ -18,13 +18,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A call goes to one replica at a time, which serves or rejects it. So only the caller's process decides on retries,
-// and it knows the outcomes of all attempts.
+// The caller's process sends a command or query to one replica at a time. The replica serves or rejects it, but never
+// passes it on. So only the caller's process retries, and it knows the outcomes of all attempts.
 
 // router holds the process-wide state for routing the calls of [Group].
 type router struct {
-	host   bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
-	sample fsm.StateMachine // tells package typed which application the groups have
+	host bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
+	// sample is an instance of the application's state machine that belongs to no group. Package typed inspects it to
+	// learn which application the groups run.
+	sample fsm.StateMachine
 
 	// panicLog limits how often the stack of a query's panic is logged.
 	panicLog rate.Sometimes
@@ -50,7 +52,8 @@ func (c *Cluster) startRouter() error {
 func (r *router) forgetChanged(ch directory.Changes) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// A call may add an entry after its group was deleted. Clearing an oversized map removes such entries.
+	// A call that finishes after its group was deleted leaves a stale entry in the leader cache. Clear the cache when
+	// it grows too large, so that such entries can't pile up.
 	if ch.All || len(r.leaders) > 2*directory.MaxGroups {
 		clear(r.leaders)
 	}
@@ -73,8 +76,8 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 	}
 }
 
-// findGroup returns the record of a name. Only the directory group's leader can confirm that there is none, because the
-// group may just have been created.
+// findGroup returns the record of the named group. If the record is not cached locally, it asks the directory group's
+// leader, because the group may just have been created.
 func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
 	if err := c.awaitFirstSync(ctx); err != nil {
 		return directory.Group{}, err
@@ -115,7 +118,9 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 			r.pin(call.lineage, true)
 			return groupAnswer{}, r.fail(call, outcome, cause)
 		case errors.Is(err, ErrNoGroup):
-			s.refusal = cause // only the directory group knows whether a restore has replaced the group
+			// The replica says that its group is deleted, but a restore may have put a new group under the same name.
+			// Retry, which looks the name up again.
+			s.refusal = cause
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
 		default:
@@ -126,7 +131,8 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	}
 }
 
-// next returns the process to try, and sets the call's group. It pauses after all replicas have been tried.
+// next resolves the group's name, stores the group's ID in call, and returns the process to send the call to. Once all
+// replicas have been tried, it backs off and starts over.
 func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer, error) {
 	c := r.c
 	for {
@@ -161,14 +167,15 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 	}
 }
 
-// Until a deletion is complete, the group may still serve a process whose local copy is stale. So callers get
-// ErrNoGroup only once the deletion is complete.
+// Callers get ErrNoLeader while a group is being deleted, and ErrNoGroup only once the deletion is complete. Until
+// then, the group may still serve processes that have not learned of the deletion.
 var (
 	errDeleting = fmt.Errorf("%w: the group is being deleted", raft.ErrNoLeader)
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
 )
 
-// choose returns the most promising process that was not tried in this round. It skips unreachable processes.
+// choose returns the process that is most likely to serve the call. It skips processes that are unreachable, or were
+// already tried in this pass over the replicas.
 func (c *Cluster) choose(
 	call *groupCall, replicas []raft.PeerID, s *search,
 ) (raft.Peer, bool) {
@@ -194,7 +201,8 @@ func (c *Cluster) choose(
 	}
 }
 
-// reaches reports whether leader is set, and the direct link to it seems to work. Raft's own messages take no detour.
+// reaches reports whether a leader is known, and the direct link to it seems to work. A path through another process
+// does not count, because Raft messages are never forwarded.
 func (c *Cluster) reaches(leader raft.Peer) bool {
 	if leader.ID == "" {
 		return false
@@ -213,7 +221,8 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	}
 	var p directory.Process
 	if c.dir.read(func(s *directory.State) { p, _ = s.Process(id) }); id == hint.ID {
-		to.Addr = hint.Addr // the local copy may not list the process yet
+		// Fall back on the address in the leader hint, because the cached directory state may not list the process yet.
+		to.Addr = hint.Addr
 	}
 	if to.Addr = cmp.Or(p.Addr, to.Addr); to.Addr == "" {
 		return to, fmt.Errorf("process %s is not in the directory", id)
@@ -225,7 +234,7 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	return to, c.rpc.Trouble(to, suspicion)
 }
 
-// send makes one attempt.
+// send sends the call to peer once, without retries. If peer is this process, it serves the call directly.
 func (c *Cluster) send(ctx context.Context, peer raft.Peer, call *groupCall) (groupAnswer, error) {
 	if peer.ID == c.hostOpts.ID {
 		return c.serveCall(ctx, call)

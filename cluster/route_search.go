@@ -15,18 +15,20 @@ import (
 // This file decides which replica a call tries next, and when it gives up. It has no I/O and no clock.
 
 const (
-	// readTimeouts is for how many election timeouts a replica may initially wait to be fresh enough for a query. The
-	// wait doubles after each timeout.
+	// readTimeouts is how many election timeouts a lagging replica gets to catch up before a query on it times out. The
+	// limit doubles after each attempt that times out.
 	readTimeouts = 2
-	// ownShare shortens the wait of readTimeouts by this factor if the replica is in the caller's own process.
+	// ownShare divides the time that a query waits for a lagging replica to catch up, if the replica is in the caller's
+	// own process.
 	ownShare = 8
-	// roundsPerTimeout is how often in an election timeout a call tries all replicas, at its maximum backoff.
+	// roundsPerTimeout caps the backoff between two passes over a group's replicas: the longest pause is the election
+	// timeout divided by this number.
 	roundsPerTimeout = 20
 	// suspectTimeouts is how many election timeouts a call remembers that a process stopped answering its query. If a
 	// second process stops answering within that time, the query fails.
 	suspectTimeouts = 60
-	// watchTimeouts is how many election timeouts a watch or a poll may search for a replica. They need this limit,
-	// because their contexts may never end.
+	// watchTimeouts is how many election timeouts a blocking query (a watch or a long poll) may go without a replica
+	// that serves it. The limit is needed because such queries often have no deadline.
 	watchTimeouts = 10
 )
 
@@ -40,24 +42,35 @@ type search struct {
 	pause   time.Duration
 	waited  time.Duration // sum of all pauses
 
-	// These fields describe the current round.
-	asked    []raft.PeerID
-	hopeful  bool  // a replica refused for a reason that may be temporary
-	missed   bool  // a replica could not be asked
-	mismatch error // a replica's program has an incompatible definition of the query
+	// The following fields are reset after each pass over the group's replicas. asked lists the processes tried in this
+	// pass.
+	asked   []raft.PeerID
+	hopeful bool // a replica refused for a reason that may be temporary
+	// missed is true if some replica was unreachable, or did not answer.
+	missed bool
+	// mismatch is the error from a replica whose application defines the query differently than the caller's does.
+	mismatch error
 
-	earlier   []raft.PeerID // processes whose release can't check a query's shape
-	unchecked bool          // send the query to those processes without its shape
+	// earlier lists the processes whose library release is too old to compare the caller's definition of a query with
+	// their own.
+	earlier []raft.PeerID
+	// unchecked is true once the query is sent without its definition to the processes that are too old to check the
+	// definition.
+	unchecked bool
 
-	awaits bool        // the last request only waited, and ran no query
-	lost   raft.PeerID // the last process that stopped answering while it had the query
+	// awaits is true if the last request only waited for a state change. It ran no query, so it can't have crashed the
+	// replica.
+	awaits bool
+	// lost is the last process that was sent the query, and never answered.
+	lost   raft.PeerID
 	lostAt time.Time
 
-	heldAt time.Time // when the call began, or a replica was last serving it
+	// heldAt is when a replica was last known to be serving the call. Initially it is when the call began.
+	heldAt time.Time
 }
 
-// next returns the most promising process that was not tried in this round. It begins with the hinted leader and the
-// processes in likely. The local replica comes last, unless it is one of those.
+// next returns a process that was not yet tried in this pass over the replicas. The order is: the leader named by the
+// last redirect, the processes passed as likely, the remote replicas, and the local replica.
 func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.PeerID, ok bool) {
 	try := func(id raft.PeerID) bool {
 		to = id
@@ -75,13 +88,14 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.Pe
 // unreachable records why nothing was sent to a process.
 func (s *search) unreachable(to raft.PeerID, err error) {
 	s.missed = true
-	// The error of an unreachable leader says more than the other replicas' redirects to that leader, so keep it.
+	// Overwrite an earlier error only if the unreachable process is the leader. Why the leader is unreachable is more
+	// useful to the caller than a follower's redirect to it.
 	if s.refusal == nil || to == s.hint.ID {
 		s.refusal = err
 	}
 }
 
-// attempt returns the call as it is sent to a process.
+// attempt returns a copy of call, with its options adjusted for the process that it is about to be sent to.
 func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	attempt := *call
 	s.awaits = call.poll
@@ -97,7 +111,8 @@ func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	return attempt
 }
 
-// shaped reports whether the query's shape (see bridge.Query) is included when the query is sent to the given process.
+// shaped reports whether the request to the given process includes the query's shape: a description of how the caller
+// defines the query, which the receiver compares with its own definition.
 func (s *search) shaped(to raft.PeerID) bool {
 	return !s.unchecked || !slices.Contains(s.earlier, to)
 }
@@ -119,7 +134,9 @@ func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.T
 		} else if !slices.Contains(s.earlier, to) {
 			s.earlier = append(s.earlier, to)
 		}
-		if !call.followers { // let followers serve the query from now on, and retry the replicas that refused
+		// This replica can't run the query, but a follower with another version may. Allow followers to serve the
+		// query, and try again those that have refused it so far.
+		if !call.followers {
 			call.followers, s.hopeful, s.asked = true, false, []raft.PeerID{to}
 		}
 		s.refusal = cause
@@ -133,12 +150,11 @@ func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.T
 	return nil
 }
 
-// suspects reports whether a query must fail because it may have crashed process id, which has not answered it. A
-// process can't recover from a stack overflow or exhausted memory, so retries could crash each replica in turn.
+// suspects is called when process id has not answered a query. It reports whether the query may have crashed the
+// process, for example by a stack overflow. Such a query must not be retried, or it could crash each replica in turn.
 //
-// A crash breaks the process's connections. So if the query was not interrupted (see rpc.ErrInterrupted), the process
-// was already down, and the query is retried. It is retried only once, because not every transport can tell a crash
-// from a process that was already down.
+// A query is suspect if the process was still alive when the query was sent (see rpc.ErrInterrupted). Not every
+// transport can detect that, so a query is also suspect once a second process has failed to answer it.
 func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now time.Time) bool {
 	if call.op != opQuery || s.awaits {
 		return false
@@ -148,8 +164,9 @@ func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now
 	return second || interrupted
 }
 
-// ended records a failed attempt of a watch. If the attempt lasted longer than call.patience, the replica counts as
-// having served the watch until now.
+// ended is called after a failed attempt. If the call is a watch that a replica had been serving, ended restarts the
+// time limit for finding a replica. The replica counts as having served the watch if the attempt outlasted
+// call.patience, the time that a replica gets to catch up.
 func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
 		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
@@ -158,7 +175,8 @@ func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	}
 }
 
-// abandoned returns an error if no replica has served a watch or a poll for too long.
+// abandoned returns an error if the call is a blocking query (a watch or a long poll) that has gone too long without a
+// replica to serve it.
 func (s *search) abandoned(call *groupCall, now time.Time) error {
 	limit := watchTimeouts * s.timeout
 	if !call.waits() || now.Sub(s.heldAt) < limit {
@@ -168,8 +186,8 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 		"continue on another process; the last attempt: %v", raft.ErrNoLeader, limit, s.refusal)
 }
 
-// endRound prepares the next round, and sets the pause before it. It returns an error if no replica
-// knows the query.
+// endRound ends a pass over the group's replicas, and sets the backoff before the next pass. It returns an error if the
+// call should give up, because it has found no replica with a matching definition of the query.
 func (s *search) endRound() error {
 	// If the replicas that answered don't know the query, keep waiting for an unreachable replica. That replica has
 	// often just restarted with a program that knows the query.
@@ -187,7 +205,8 @@ func (s *search) endRound() error {
 	return nil
 }
 
-// judge splits the error of an attempt into the call's outcome and the cause.
+// judge interprets the error of a failed attempt. It returns whether the call may have taken effect, and the underlying
+// error without its raft.Error wrapper.
 func (call *groupCall) judge(err error) (raft.Outcome, error) {
 	outcome := raft.OutcomeOf(err)
 	if e, ok := err.(*raft.Error); ok {

@@ -11,14 +11,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A watch is almost always in progress, so it is interrupted whenever the serving process crashes. The caller must know
-// whether the watch's query may have caused the crash. So a remote watch alternates between two requests: one runs the
-// query, and the next only waits for a change.
+// A watch is a query that blocks until its result changes. A watch on another process alternates between two requests:
+// one runs the query, and the next only waits for the state to change. If that process crashes, the caller can thus
+// tell whether the query was running, and may have caused the crash. With a single long request, every crash would look
+// like the query's fault.
 
-// stepsPerTimeout limits how often a remote watch reruns its query in one election timeout.
+// stepsPerTimeout is the maximum number of times per election timeout that a watched query is rerun for a caller on
+// another process.
 const stepsPerTimeout = 100
 
-// sendSteps is like [Cluster.send], but repeats the two requests of a remote watch until the reply has changed.
+// sendSteps sends a call to peer, like [Cluster.send]. If the call watches a query on another process, sendSteps
+// alternates between a request that runs the query and one that waits for a state change, until the query's result
+// changes.
 func (c *Cluster) sendSteps(
 	ctx context.Context, s *search, peer raft.Peer, call *groupCall,
 ) (groupAnswer, error) {
@@ -37,8 +41,9 @@ func (c *Cluster) sendSteps(
 	}
 }
 
-// serveWatch serves one request of a remote watch. If the call has neither once nor await set, it blocks until the
-// reply has changed.
+// serveWatch serves one request of a caller that watches a query for changes. With call.await set, it only waits for
+// the state to change. With call.once set, it runs the query once. Otherwise it reruns the query until the result
+// differs from the caller's previous result.
 func (c *Cluster) serveWatch(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
 ) (groupAnswer, error) {
@@ -62,7 +67,8 @@ func (c *Cluster) serveWatch(
 	}
 }
 
-// awaitChange returns nil when a watch should read again, or an error if it must move to another replica.
+// awaitChange blocks until the replica's state may have changed, so that a watched query should run again. It returns
+// an error if ctx ends, or if this replica can no longer serve the query.
 func (c *Cluster) awaitChange(
 	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
 ) error {

@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// versionLabel is the label in a process's record that has the version of the process's program.
+// versionLabel is the label under which each process publishes its application version in the directory group.
 const versionLabel = "jraft/version"
 
-// holdIncompleteGroups keeps the groups that lack voters from raising their versions while some process may run an
-// older program. Such a group, as a recovery leaves it, may need that process for its next replica, and a process can't
-// run a group whose version is above that of its program.
+// holdIncompleteGroups keeps groups with too few voters from raising their version while some process may run an older
+// version of the application. Such a group, for example after a forced recovery, may need that process for its next
+// replica. The process could not run the replica if the group's version were above its own.
 func (c *Cluster) holdIncompleteGroups() {
 	host := bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host)
 	host.SetMinVotersToUpgrade(c.opts.Replicas)
@@ -29,8 +29,10 @@ func (c *Cluster) holdIncompleteGroups() {
 	})
 }
 
-// isOlderTarget reports whether p takes replicas, and may run an older program than this process.
+// isOlderTarget reports whether new replicas may be placed on p, and p may run an older application version than this
+// process.
 func (c *Cluster) isOlderTarget(p directory.Process) bool {
-	version, _ := strconv.ParseUint(p.Labels[versionLabel], 10, 32) // release 7 sets no label, which counts as 0
+	// A process on release 7 of this library does not publish its application version. Treat the version as 0.
+	version, _ := strconv.ParseUint(p.Labels[versionLabel], 10, 32)
 	return p.State == notice.Active && uint32(version) < c.version
 }
