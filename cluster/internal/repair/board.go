@@ -16,8 +16,11 @@ import (
 type board struct {
 	mu sync.Mutex
 	Status
-	stuck     int    // how many groups were last logged as skipped
-	concluded string // Status.Obstacle at the end of the last round
+	// stuck is the number of groups that were last logged as impossible to repair. It prevents repeated warnings.
+	stuck int
+	// concluded is the failure text (Status.Obstacle) with which the last repair round ended. It keeps the same failure
+	// from being logged again.
+	concluded string
 }
 
 // Status returns the state of the Loop, without sending any request.
@@ -63,13 +66,14 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 	}
 }
 
-// publishResult stores the failures and skipped groups of a round in the status. It logs skipped groups only when there
-// is nothing else to do or to wait for.
+// publishResult updates the status with a repair round's failure, and with the groups that its plan had to skip. It
+// warns about skipped groups only if the plan has no steps, and repair is not waiting for anything.
 func (r *round) publishResult(plan balance.Plan, failure error) {
 	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()
-	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // after a step has run, a skip's reason may be stale
+	} else if len(skipped) > 0 && len(plan.Steps) == 0 {
+		// Report why a group was skipped only if the plan had no steps, because a step may have removed the cause.
 		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
 	stuck := 0
@@ -143,8 +147,8 @@ func (b *board) note(p placement.Progress) {
 	case p.Err != nil:
 		b.Failed++
 	case p.Phase == "":
-		// A step has succeeded, so the last round's obstacle may be gone. Clear it now, because this round may take
-		// long.
+		// A step has succeeded, so the failure that the previous repair round reported may be resolved. Clear it now
+		// instead of at the end of this round, which may take long.
 		b.Done, b.Obstacle = b.Done+1, ""
 	default:
 		moves = slices.Insert(moves, at, move)

@@ -33,8 +33,10 @@ type Decision struct {
 	// is likely to join again, and would then have no record of its crashes.
 	Gone []raft.PeerID
 
-	Repair      bool // groups may be changed
-	Even        bool // groups may also be changed just to rebalance
+	// Repair is true if the repair loop may change groups, for example to replace lost replicas.
+	Repair bool
+	// Even is true if replicas and leaders may be moved just to even out the load.
+	Even        bool
 	Partitioned bool // a network partition is suspected, so nothing is changed
 	// Waiting says why repairs or rebalancing are delayed. It contains no elapsed time, so the text changes only when
 	// the reason does.
@@ -65,7 +67,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			if q.For >= p.DeadAfter {
 				d.Gone = append(d.Gone, q.ID)
 			}
-		case q.Drained: // nothing waits for a drained process
+		// A drained process does not delay rebalancing, even if it is silent or has just restarted.
+		case q.Drained:
 		case !q.Heard:
 			silent = append(silent, q.ID)
 		case q.For < p.SteadyAfter:
@@ -101,10 +104,11 @@ func (d Decision) Same(other Decision) bool {
 		slices.Equal(d.Gone, other.Gone)
 }
 
-// suspectPartition returns a description if the silent processes suggest a network partition, and otherwise "". It
-// suspects a partition if at least two processes are silent, and they make up a whole zone or a third of the cluster.
-// Drained processes don't count, so an operator can let repair continue by draining the silent ones. A process in a
-// crash loop counts as silent only after the time grace, because a partition causes no restarts.
+// suspectPartition returns a description of the suspected network partition, or "" if it suspects none. It suspects a
+// partition if at least two processes are silent, and they make up a whole zone or at least a third of the cluster.
+//
+// Drained processes don't count, so an operator can unblock repair by draining the silent ones. A process in a crash
+// loop counts only once it has been silent for the grace period, because restarts are not a sign of a partition.
 func suspectPartition(processes []Process, grace time.Duration) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}

@@ -52,7 +52,8 @@ func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 		}
 	})
 	if !reported {
-		failure = err // the initial survey of mover.Run has failed
+		// No step has reported progress, so any error comes from fetching the processes' status before the first step.
+		failure = err
 	}
 	return failure
 }
@@ -63,10 +64,10 @@ func (r *round) deleted(g raft.GroupID) bool {
 
 var errCalledOff = errors.New("the plan is out of date")
 
-// proceed returns an error if the next step of g must be canceled. It cancels all steps of a deleted group. While the
-// round is closing, it also cancels the steps that have not begun. Unlike canceling the context, this ends a plan
-// without interrupting a move. A step counts as begun once it has reported a phase, which it must do before it changes
-// the group.
+// proceed returns an error if the plan's next step for group g must be canceled. That is the case if g was deleted, or
+// if the repair round is being ended early and the step has not begun. Unlike canceling the context, this never
+// interrupts the move of a live group's replica. A step counts as begun once it has reported progress, which it must do
+// before it changes the group.
 func (r *round) proceed(g raft.GroupID) error {
 	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
 		return errCalledOff

@@ -28,11 +28,14 @@ type Options struct {
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
-	Host    *node.Host
-	Member  func() *node.Node // the local member of the directory group; nil until it runs
-	Start   uint64            // the directory.Process.Run of this process
-	Version uint32            // the version of this process's program
-	Empty   bool              // see [Readiness]
+	Host   *node.Host
+	Member func() *node.Node // the local member of the directory group; nil until it runs
+	// Start is the random ID that this process chose at startup; see directory.Process.Run.
+	Start   uint64
+	Version uint32 // the version of this process's program
+	// Empty is true if the process started without replicas, and has not passed a readiness check since; see
+	// [Readiness].
+	Empty bool
 
 	Endpoint        *rpc.Endpoint
 	Logger          *slog.Logger
@@ -54,13 +57,16 @@ const (
 	// parallelRepairs is used instead of parallelMoves while groups lack a voter. It can be high: repairing a small
 	// group mostly waits for round trips, and the Host queues the snapshots of large groups.
 	parallelRepairs = 128
-	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
+	// steadyTimeouts is how many election timeouts all processes must have been answering before the cluster is
+	// rebalanced. The time is capped at DeadAfter.
 	steadyTimeouts = 30
-	// pauseTimeouts is Pace.Longest in election timeouts, unless a quarter of DeadAfter is shorter.
+	// pauseTimeouts is the maximum backoff between repair rounds, in election timeouts. The backoff is also capped at a
+	// quarter of DeadAfter.
 	pauseTimeouts = 60
-	// calmTimeouts is Pace.Calm in election timeouts.
+	// calmTimeouts is the time between repair rounds while nothing changes in the cluster, in election timeouts.
 	calmTimeouts = 300
-	// patienceTimeouts is placement.Cluster.Patience in election timeouts. The patience is at least 30 seconds.
+	// patienceTimeouts is how many election timeouts a repair step may go without progress. A step always gets at least
+	// 30 seconds.
 	patienceTimeouts = 30
 )
 
@@ -80,8 +86,9 @@ func New(o Options) *Loop {
 	return m
 }
 
-// Run repairs the cluster until ctx ends. Call it while this process leads the directory group. Each call measures the
-// silence of processes from zero. Calls on an old and a new leader may overlap.
+// Run repairs the cluster until ctx ends. Call it while this process leads the directory group. Each call starts
+// afresh, without knowing how long any process has already been silent. An old and a new leader may run it at the same
+// time.
 func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()
 	interval := m.ElectionTimeout
@@ -112,8 +119,8 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				// Also end a round that has run for DeadAfter. Failed replicas are detected only at the start of a
-				// round.
+				// End the repair round early if its plan is outdated, or if it has run for DeadAfter. The time limit is
+				// needed because failed replicas are detected only when a round starts.
 				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
 					r.closing.Store(true)
 				}
@@ -133,7 +140,8 @@ func (m *Loop) Run(ctx context.Context) {
 	}
 }
 
-// poll requests a [Pulse] from every process, and waits at most one election timeout.
+// poll checks which processes are alive, by asking each for a short status ([Pulse]). It waits at most one election
+// timeout.
 func (m *Loop) poll(ctx context.Context, listed []directory.Process) []Process {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()

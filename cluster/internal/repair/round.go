@@ -18,12 +18,15 @@ import (
 type round struct {
 	*Loop
 	decision Decision
-	now      time.Duration // start time, measured by counting polls
-	outages  Outages
-	pulses   map[raft.PeerID]Pulse
-	states   map[raft.PeerID]notice.State // the states of drained and retired processes
+	// now is when the round started, relative to the start of Loop.Run. It is the number of polls times the poll
+	// interval, not a clock reading.
+	now     time.Duration
+	outages Outages
+	pulses  map[raft.PeerID]Pulse
+	states  map[raft.PeerID]notice.State // the states of drained and retired processes
 
-	client              // reaches the processes that answered the poll
+	// client sends requests to the processes that were answering when the round started.
+	client
 	closing atomic.Bool // running steps may finish, but no new step starts
 	ended   chan bool   // receives the result of run
 	moved   moved
@@ -49,7 +52,7 @@ func (m *Loop) newRound(d Decision, listed roster) *round {
 	return r
 }
 
-// run executes the round, and reports whether there was nothing to do and nothing to wait for.
+// run plans and executes one round of repairs. It returns true if there was nothing to do and nothing to wait for.
 func (r *round) run(ctx context.Context) (settled bool) {
 	r.board.beginRound()
 	plan, err := r.plan(ctx)
@@ -64,10 +67,13 @@ func (r *round) run(ctx context.Context) (settled bool) {
 
 // plan surveys the processes, updates the directory group from their reports, and returns the repair plan.
 func (r *round) plan(ctx context.Context) (balance.Plan, error) {
-	groups := r.readyGroups() // read first, so that the survey covers all of these groups
+	// List the groups before asking the processes for their replicas, so that no listed group is newer than the
+	// reports.
+	groups := r.readyGroups()
 	processes, err := r.survey(ctx, nil)
 	if err != nil {
-		return balance.Plan{}, err // a plan would misjudge a live process whose report is missing
+		// Don't plan with incomplete reports: the planner would treat a live process without a report as down.
+		return balance.Plan{}, err
 	}
 	for id, p := range processes {
 		if pulse := r.pulses[id]; pulse.HasVersion {
@@ -129,8 +135,8 @@ func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	return skips
 }
 
-// forget removes from the directory group the dead processes that no group needs. For groups missing from the survey,
-// it relies on the replica lists in the directory group.
+// forget removes dead processes from the directory group once no group may have a replica on them. seen holds the
+// groups that live processes have reported. For all other groups, forget relies on the directory group's records.
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {

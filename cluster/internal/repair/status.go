@@ -13,9 +13,10 @@ type Status struct {
 	Paused      bool `json:"paused,omitempty"`
 	Partitioned bool `json:"blind,omitempty"` // a network partition is suspected, so nothing is changed
 	// Waiting says why repairs or rebalancing are delayed. It is empty if they aren't.
-	Waiting string        `json:"waiting,omitempty"`
-	Silent  []raft.PeerID `json:"silent,omitempty"` // includes the dead processes
-	Dead    []raft.PeerID `json:"dead,omitempty"`
+	Waiting string `json:"waiting,omitempty"`
+	// Silent lists the processes that did not answer the last poll, including those already declared dead.
+	Silent []raft.PeerID `json:"silent,omitempty"`
+	Dead   []raft.PeerID `json:"dead,omitempty"`
 	// Crashing lists the processes that have been in a crash loop for DeadAfter.
 	Crashing []raft.PeerID `json:"crashing,omitempty"`
 	// Restarting lists the processes that restart often.
@@ -35,7 +36,7 @@ type Status struct {
 	Failed uint64 `json:"failed"`
 }
 
-// Move is a step that is under way. Package placement documents the kinds.
+// Move describes a repair or rebalancing step in progress. Package placement documents the values of Kind.
 type Move struct {
 	Group raft.GroupID `json:"group"`
 	Kind  string       `json:"kind"`

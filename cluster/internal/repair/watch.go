@@ -11,12 +11,14 @@ import (
 
 // Pulse is a process's reply to a poll. Its cost does not depend on the number of groups.
 type Pulse struct {
-	Run     uint64 `json:"run,string"`     // differs after each start of the process
-	Changes uint64 `json:"changes,string"` // see notice.Keeper.Changes
+	Run uint64 `json:"run,string"` // differs after each start of the process
+	// Changes is a counter that rises whenever one of the process's replicas starts, stops or has an event; see
+	// notice.Keeper.Changes.
+	Changes uint64 `json:"changes,string"`
 	// Led is true if the process knows a leader of the directory group. Release 6 does not send it.
 	Led bool `json:"led,omitempty"`
-	// Version is the version of the process's program, if HasVersion is set. Release 6 does not send these fields.
-	// Version is not a pointer, because pulses are compared with ==.
+	// Version is the application's version on the process. It is valid only if HasVersion is set, because release 6 of
+	// this library sends neither field. A pointer can't replace the pair, because Pulse values are compared with ==.
 	Version    uint32 `json:"version,omitempty"`
 	HasVersion bool   `json:"has_version,omitempty"`
 }
@@ -28,16 +30,19 @@ type Process struct {
 	Drained   bool
 	NoLeaders bool
 
-	Heard bool // it answered the last poll
+	// Heard is true if the process answered the last poll.
+	Heard bool
 	Pulse Pulse
 	// For is how long the process has been continuously answering without a restart, or continuously silent. It is 0 at
 	// the first poll.
 	For time.Duration
-	// Away is how long the process has been unreliable. It keeps growing until the process has answered for
-	// Watch.SteadyAfter, because a process in a crash loop is as useless as a silent one.
+	// Away is how long the process has been silent or restarting. A single answer does not reset it, because a process
+	// in a crash loop is as useless as a silent one. It is reset once the process has answered continuously for the
+	// duration Watch.SteadyAfter.
 	Away time.Duration
 
-	// restarts counts the new runs of the process since it last answered for Watch.SteadyAfter.
+	// restarts counts the process's recent restarts. It is reset once the process has answered continuously for the
+	// duration Watch.SteadyAfter.
 	restarts int
 	// recentRestarts counts the new runs of the process since For last reached restartMemory.
 	recentRestarts int
@@ -61,20 +66,21 @@ func (p Process) loops(within time.Duration) bool {
 	return p.restarts >= loopRestarts && p.For < within
 }
 
-// Watch measures how long processes have been answering or silent. It counts polls instead of reading a clock, so that
-// a pause of the watcher itself doesn't count against any process. Each leader of the directory group starts with a new
-// Watch.
+// Watch measures how long each process has been answering or silent. It measures time by counting polls instead of
+// reading a clock, so that a stall of this process does not make the others look dead. Each leader of the directory
+// group starts with a new Watch.
 type Watch struct {
-	Interval    time.Duration // minimum time between polls
-	SteadyAfter time.Duration // see [Policy]
+	Interval time.Duration // minimum time between polls
+	// SteadyAfter is how long a process must answer without interruption to count as reliable again.
+	SteadyAfter time.Duration
 
 	before map[raft.PeerID]Process
 }
 
-// See records the results of a poll, and sets For and Away in each process.
+// See records the results of a poll, and updates the durations Process.For and Process.Away of each process.
 //
-// Away stays 0 while a network partition is suspected. Otherwise, when a zone comes back, the last of its processes to
-// answer would be declared dead at once.
+// Away, which decides when a process is declared dead, stays 0 while a network partition is suspected. If it kept
+// growing, the last process to answer after the partition heals would be declared dead at once.
 func (w *Watch) See(processes []Process) {
 	for i := range processes {
 		w.countRuns(&processes[i])
@@ -111,10 +117,11 @@ func (w *Watch) countRuns(p *Process) {
 	}
 }
 
-// Outages maps each voter that was unusable in the last survey to the time since which it has been unusable.
+// Outages maps each voter that is currently down or broken to the time when it was first seen in that state.
 type Outages map[balance.Voter]time.Duration
 
-// See records the unusable voters of a survey, and returns those that have been unusable for at least limit.
+// See records which voters are unusable now, and forgets all others. It returns the voters that have been unusable for
+// at least the given limit.
 func (o Outages) See(now, limit time.Duration, unusable []balance.Voter) map[balance.Voter]bool {
 	before, overdue := maps.Clone(o), map[balance.Voter]bool{}
 	clear(o)
