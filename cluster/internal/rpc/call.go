@@ -92,11 +92,11 @@ func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != 
 
 var errOneWay = errors.New("the peer can't reach this process")
 
-// Trouble returns an error if the last attempt on the direct link to a peer failed, or if the peer can't send its
-// replies. It does not block, but retries in the background, so that a later result is up to date.
+// Trouble returns an error if the last attempt to reach peer directly has failed, or if peer can't send replies to this
+// process. It does not block. It pings a failing peer in the background, so that later calls notice a recovery.
 //
-// suspicion is other evidence that the peer is down, or nil. It counts as a failed attempt, unless the peer has just
-// answered.
+// A caller with its own evidence that the peer is down passes that as suspicion, and otherwise nil. The link is then
+// marked as failed, unless the peer has just answered.
 func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -161,7 +161,8 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 		return nil, err
 	}
 	if len(l.flights) == 0 && e.now-l.provenAt > 2*patienceTicks {
-		// The link has carried only replies, so nothing has checked lately that the peer is alive.
+		// The peer has acknowledged nothing for a while, because a link that carries only replies is not pinged. Check
+		// that the peer is alive before sending the request.
 		l.proven = false
 	}
 	q := l.queue(service, true)
@@ -227,7 +228,8 @@ func (e *Endpoint) takeReply(from raft.PeerID, f *frame) {
 
 var errForgotten = errors.New("the peer has restarted, or can't reach this process")
 
-// takeAck handles a frame of an acknowledgement.
+// takeAck handles one frame of a peer's acknowledgement. It fails a call if the frame says that the peer has rejected
+// the request, or does not know it.
 func (e *Endpoint) takeAck(from raft.PeerID, f *frame) {
 	switch c := e.callOf(from, f); {
 	case c == nil:

@@ -21,8 +21,8 @@ const (
 	// PingService is a name that no service has. Every release rejects it as unsupported, which proves that the process
 	// is running.
 	PingService = ""
-	// maxForwarders is how many processes one search for a detour asks. Any running process can bridge a single cut
-	// link, so more than one is needed only if others have just failed.
+	// maxForwarders is how many processes are asked at once whether they can forward requests to an unreachable peer.
+	// If only one link is cut, any running process can. Asking several helps if some of them have just failed.
 	maxForwarders = 3
 )
 
@@ -32,15 +32,17 @@ type Roster interface {
 	Peers() []raft.Peer
 	// Find returns the address of a process, or an error if the process is unknown or seems to be unreachable.
 	Find(raft.PeerID) (raft.Peer, error)
-	// LegacyForward returns the service and the request with which release 7 forwards a request. ok is false if that
-	// release can't forward the request.
+	// LegacyForward wraps a request so that a process on release 7 of this library can forward it. It returns the
+	// service to call on that process, and the wrapped body. ok is false if release 7 can't forward requests for the
+	// given service.
 	LegacyForward(to raft.PeerID, service string, body []byte) (_ string, _ []byte, ok bool)
 }
 
 // detour is a path to a peer through another process.
 type detour struct {
 	via raft.Peer
-	// legacy is true if the forwarder runs release 7, which forwards only some services.
+	// legacy is true if the forwarding process runs release 7 of this library, which can forward requests for only some
+	// services.
 	legacy bool
 }
 
@@ -67,8 +69,9 @@ func (e *Endpoint) detourTo(peer raft.Peer) (_ *detour, searched <-chan struct{}
 	return l.detour, l.searched
 }
 
-// awaitDetour is like detourTo, but waits for a running search. The wait is short, because a dead peer is more likely
-// than a cut link, and the caller may have other peers to try.
+// awaitDetour returns a path to peer through another process, or nil. If a search for such a path is running, it waits
+// for the result. The wait is short, because a dead peer is more likely than a cut link, and the caller may have other
+// peers to try.
 func (e *Endpoint) awaitDetour(ctx context.Context, peer raft.Peer) *detour {
 	d, searched := e.detourTo(peer)
 	if d == nil && searched != nil {
@@ -108,7 +111,7 @@ func (l *link) search() {
 	l.detour, l.searched = best, nil
 }
 
-// tryDetour returns the detour through the process via, or nil if the peer does not answer that way.
+// tryDetour pings peer through another process, via. It returns that path if the ping is answered, and nil otherwise.
 func (e *Endpoint) tryDetour(ctx context.Context, via, peer raft.Peer) *detour {
 	d := &detour{via: via}
 	_, err := e.callThrough(ctx, d, peer, PingService, nil)
@@ -125,7 +128,8 @@ func unanswered(err error) bool { return errors.Is(err, ErrNotServed) || errors.
 
 var errLegacyDetour = errors.New("the peer answers only through processes of an earlier release: upgrade them")
 
-// callThrough makes one attempt on a detour, and discards the detour if it no longer works.
+// callThrough sends a request once through the forwarding process d.via. If that path no longer works, callThrough
+// discards it, so that later calls search for another.
 func (e *Endpoint) callThrough(
 	ctx context.Context, d *detour, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
@@ -146,7 +150,8 @@ func (e *Endpoint) callThrough(
 	return reply, err
 }
 
-// ServeDetours makes the endpoint forward requests for the processes that allow accepts. It needs Options.Roster.
+// ServeDetours makes the endpoint forward requests between processes that can't reach each other directly. The callback
+// authorizes each sender. Options.Roster must be set.
 func (e *Endpoint) ServeDetours(allow func(from raft.PeerID) error) {
 	e.Handle(forwardService, Service{Allow: allow, Serve: e.serveForward, MaxRequests: maxCalls})
 }
@@ -159,9 +164,9 @@ func (e *Endpoint) serveForward(ctx context.Context, from raft.PeerID, request [
 	return e.Forward(ctx, from, to, service, body)
 }
 
-// Forward sends the request of the process from on the direct link to the process to, and returns the outcome
-// unchanged. The receiver can authorize only this process, so Forward requires that the sender may use the service
-// here.
+// Forward relays another process's request directly to its destination, and returns the reply or error unchanged. The
+// destination sees this process as the sender, and can't authorize the original sender. Forward therefore checks that
+// the original sender would be allowed to call the same service on this process.
 func (e *Endpoint) Forward(
 	ctx context.Context, from, to raft.PeerID, service string, body []byte,
 ) ([]byte, error) {
@@ -172,7 +177,8 @@ func (e *Endpoint) Forward(
 	if err != nil {
 		return nil, e.notForwarded(err)
 	}
-	// Ping first, because the peer may have died. A request that was sent to it would fail with an unknown outcome.
+	// Ping the peer first; a live peer answers with ErrUnsupported. If the peer has died, the caller then learns that
+	// its request was not served, instead of getting an unknown outcome.
 	if _, err := e.callDirectly(ctx, peer, PingService, nil); !errors.Is(err, errors.ErrUnsupported) {
 		return nil, e.notForwarded(err)
 	}
@@ -195,7 +201,8 @@ func (e *Endpoint) mayForward(from raft.PeerID, service string) error {
 	return nil
 }
 
-// notForwarded keeps only the text of the cause, whose sentinels don't describe the request that was to be forwarded.
+// notForwarded returns an ErrNotServed for a request that this process could not forward. It includes cause as text
+// only, so that errors.Is can't mistake the cause for the outcome of the request itself.
 func (e *Endpoint) notForwarded(cause error) error {
 	return fmt.Errorf("through process %s: %w: %v", e.opts.ID, ErrNotServed, cause)
 }

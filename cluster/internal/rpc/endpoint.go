@@ -36,17 +36,25 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
-// ErrInterrupted is an [ErrNoAnswer] for a request that may have crashed the peer. The peer was alive when the request
-// was sent: it acknowledged the request, or the connection broke while carrying the request.
+// ErrInterrupted is an [ErrNoAnswer] from a peer that was still alive when the request was sent: the peer acknowledged
+// the request, or the connection broke while carrying it. The request itself may therefore have crashed the peer.
 var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
 
-// Timeouts are counted in ticks, so that a process that was paused itself does not blame its peers.
+// Timeouts are counted in ticks instead of clock time. Ticks stop while this process is suspended, so its peers don't
+// all time out when it resumes.
 const (
-	patienceTicks = 4                  // ticks in Options.Patience
-	lostTicks     = 4 * patienceTicks  // timeout for one batch while others are acknowledged
-	orphanTicks   = 8 * patienceTicks  // how long a request survives without a probe from its caller
-	idleTicks     = 60 * patienceTicks // until a link without traffic is deleted
-	tokenTicks    = 2 * idleTicks      // lifetime of a token; see stamp.go
+	// patienceTicks is how long a peer may acknowledge nothing before calls to it fail. It is Options.Patience in
+	// ticks.
+	patienceTicks = 4
+	// lostTicks is how long one batch may stay unacknowledged, even if the peer keeps acknowledging other batches.
+	lostTicks = 4 * patienceTicks
+	// orphanTicks is how long an incoming request keeps running without a keep-alive probe from its caller.
+	orphanTicks = 8 * patienceTicks
+	// idleTicks is how long a link may go without traffic before it is deleted.
+	idleTicks = 60 * patienceTicks
+	// tokenTicks is how long a receiver accepts a token that it has issued. Senders put the token in their batches, so
+	// that very late duplicates are rejected; see stamp.go.
+	tokenTicks = 2 * idleTicks
 )
 
 // Options are the settings of an [Endpoint].
@@ -138,8 +146,8 @@ func (e *Endpoint) Close() {
 	e.wg.Wait()
 }
 
-// linger blocks until the function lasts returns false, but for at most a quarter of Options.Patience. It releases e.mu
-// while it sleeps.
+// linger waits while the given condition holds, for at most a quarter of Options.Patience. The caller must hold e.mu,
+// which linger releases while it sleeps.
 func (e *Endpoint) linger(lasts func() bool) {
 	for begun := time.Now(); lasts() && time.Since(begun) < e.opts.Patience/4; {
 		e.mu.Unlock()

@@ -22,7 +22,8 @@ const (
 	// partBytes is how much of one body is sent before the next body has its turn.
 	partBytes = 16 << 10
 	maxLinks  = 4096
-	// maxNotes limits the probes and cancellations that are queued for a peer. Dropping the excess is safe.
+	// maxNotes limits how many control frames (keep-alive probes and cancellations) are queued for a peer. Further ones
+	// can safely be dropped.
 	maxNotes = maxCalls
 )
 
@@ -31,9 +32,9 @@ type link struct {
 	e      *Endpoint
 	peer   raft.Peer
 	usedAt int
-	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are sent only while it
-	// is true. So if the peer is down, rejects this process or runs an earlier release, callers know that their
-	// requests were not served.
+	// proven is true if the peer has recently acknowledged a batch; provenAt is the tick at which it did. Requests stay
+	// queued while proven is false. If the peer turns out to be down, incompatible or unwilling to talk to this
+	// process, the queued requests were never sent, so their callers know that they were not served.
 	proven   bool
 	provenAt int
 	failure  error // why the link last failed; cleared by an acknowledgement
@@ -43,14 +44,17 @@ type link struct {
 	// leavingUntil is the tick until which the peer counts as stopping, after it has sent kindFarewell.
 	leavingUntil int
 
-	// detour carries the requests while the link does not work. It is nil if no detour is known.
+	// detour is the path through another process that requests take while the direct link is down. It is nil if no such
+	// path is known.
 	detour *detour
 	// searched is closed when the running search for a detour ends. It is nil while no search is running.
 	searched chan struct{}
 	// nextSearchAt is the earliest tick at which another search for a detour may begin.
 	nextSearchAt int
 
-	stamp stamp // the stamp of the last batch, updated with the newest token
+	// stamp is the header by which the peer detects duplicate batches. It has the number of the last batch sent, and
+	// the token from the peer's latest acknowledgement.
+	stamp stamp
 
 	pingDue  bool // a batch must be sent, even if it is empty
 	notes    []frame
@@ -70,16 +74,20 @@ type queue struct {
 
 // outgoing is a request or a reply that is being sent.
 type outgoing struct {
-	kind     byte
-	id       uint64
-	body     []byte
-	queue    *queue
-	of       *request // the request that this reply answers; nil for a request
-	taken    int      // bytes that were put into batches
+	kind  byte
+	id    uint64
+	body  []byte
+	queue *queue
+	of    *request // the request that this reply answers; nil for a request
+	// taken is how many bytes of the body have been put into batches so far.
+	taken    int
 	allTaken bool
-	inFlight int  // unacknowledged parts
-	refused  bool // the peer rejected a part
-	cutShort bool // the connection broke while it carried a part
+	// inFlight counts the chunks of the body that were sent, but are not acknowledged yet.
+	inFlight int
+	// refused is true if the peer has rejected a chunk of the body.
+	refused bool
+	// cutShort is true if the connection broke while a chunk of the body was in flight.
+	cutShort bool
 	dropped  bool
 }
 
@@ -89,7 +97,8 @@ func (o *outgoing) delivered() bool { return o.allTaken && o.inFlight == 0 }
 // flight is a batch that is not acknowledged yet.
 type flight struct {
 	sentAt int
-	heard  int // link.heard when the batch was sent
+	// heard is how many batches had been received from the peer when this batch was sent.
+	heard  int
 	stamp  stamp
 	parts  []*outgoing
 	cancel context.CancelFunc
@@ -156,8 +165,8 @@ func (l *link) recordIncoming() (failed bool) {
 	return l.failure != nil
 }
 
-// leaving reports whether the peer has just announced that it is stopping. It sends its replies before that
-// announcement.
+// leaving reports whether the peer has recently announced that it is shutting down. A peer sends its pending replies
+// before it makes that announcement.
 func (l *link) leaving() bool { return l.e.now < l.leavingUntil }
 
 // keepAlive is called at each tick for a call in progress. It keeps the peer from canceling the request, and detects a
@@ -260,11 +269,13 @@ func (l *link) send() {
 		began := time.Now()
 		ack, err := l.transmit(ctx, body)
 		if uptime, stale := ack.find(kindStale); stale && time.Since(began) <= time.Duration(uptime) {
-			// The peer rejected the token, but has been up since before the batch was first sent. So no earlier run of
-			// the peer can have served the batch, and it is safe to resend with the new token.
+			// The peer rejected the batch because its token, which guards against duplicates, is out of date. The peer
+			// has not restarted since the batch was first sent, so it can't have served the batch and forgotten that.
+			// It is therefore safe to resend the batch with the peer's new token.
 			renewed := f.stamp
 			renewed.token, _ = ack.find(kindToken)
-			renewed.append(head) // overwrites the old stamp in body
+			// head and body share a buffer, so appending to head overwrites the stamp inside the encoded body.
+			renewed.append(head)
 			ack, err = l.transmit(ctx, body)
 		}
 		if _, stale := ack.find(kindStale); stale {
@@ -283,7 +294,8 @@ func (l *link) send() {
 	}
 }
 
-// nextStamp returns the stamp for a new batch, with a window slot that no batch in flight uses.
+// nextStamp returns the header by which the peer detects duplicates of a new batch. It has the next batch number, and a
+// free slot of the send window.
 func (l *link) nextStamp() stamp {
 	var used [window]bool
 	for f := range l.flights {
@@ -358,14 +370,15 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 			err = fmt.Errorf("the peer accepts no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
-		// These errors prove that the batch was not served only if the peer has announced that it is stopping.
-		// Otherwise the peer may have served the batch and restarted, and the error may answer a resend by the
-		// transport.
+		// ErrNoMember and ErrServe prove that the batch was not served only if the peer has announced its shutdown.
+		// Without that announcement, the peer may have served the batch and restarted, and then rejected a duplicate
+		// that the transport sent.
 		refused := l.leaving() && (absent || errors.Is(err, transport.ErrServe))
 		for _, o := range f.parts {
 			o.refused = o.refused || refused
 		}
-		// An earlier batch may have reached the peer, even if this batch found no connection.
+		// Mark the messages that may have reached the peer. If the connection broke, those are all messages in flight.
+		// If this batch merely failed to connect, they are the messages of earlier batches.
 		broken := errors.Is(err, io.ErrUnexpectedEOF)
 		for other := range l.flights {
 			for _, o := range other.parts {
