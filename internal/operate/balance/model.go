@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// IncomingPriority marks the learner that a move has added.
+// IncomingPriority is a special priority value that marks a learner as the destination of an unfinished replica move.
 const IncomingPriority = message.IncomingPriority
 
 // Process is what one Host reports.
@@ -23,17 +23,19 @@ type Process struct {
 	Cluster string      `json:"cluster"`
 	Addr    string      `json:"addr"` // the address of its transport
 	Zone    string      `json:"zone,omitempty"`
-	Managed bool        `json:"managed"` // the application lets replicas be started and deleted
-	Groups  []Group     `json:"groups"`  // all stored replicas, running or not
+	// Managed is true if the application allows placement to start and delete replicas on this process.
+	Managed bool    `json:"managed"`
+	Groups  []Group `json:"groups"` // all stored replicas, running or not
 
 	// Earlier releases don't report MaxGroups, Notices and Trace.
 	MaxGroups int           `json:"max_groups,omitempty"`
 	Notices   *notice.Board `json:"notices,omitempty"`
-	// Trace carries the life ID of the group that is to be deleted, if the process has a replica of that group or the
-	// tombstone of one.
+	// Trace is used when deleting a group. It carries the group's life ID, the random ID that distinguishes groups of
+	// the same name. It is set only if the process has a replica of the group, or the tombstone of a replica.
 	Trace *Group `json:"trace,omitempty"`
 
-	// State is this process's state according to the drain records of all processes. See [Cluster.Heed].
+	// State says whether the process is active, drained or retired. [Cluster.Heed] sets it from the records that all
+	// processes store.
 	State notice.State `json:"-"`
 	// Version is the version of the process's program, or nil if it is unknown.
 	Version *uint32 `json:"-"`
@@ -54,9 +56,10 @@ type Group struct {
 	Life    uint64       `json:"life,omitempty,string"`
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
-	// Version is the version in the group's configuration. Earlier releases don't report it.
+	// Version is the application version that the group's configuration records. Earlier releases of this library don't
+	// report it.
 	Version uint32 `json:"version,omitempty"`
-	// Recovery is the result of [RecoveryOf]. Earlier releases don't report it.
+	// Recovery identifies the group's last forced recovery; see [RecoveryOf]. Earlier releases don't report it.
 	Recovery string `json:"recovery,omitempty"`
 	// Changing is true while a membership change has begun but is not committed.
 	Changing    bool          `json:"changing,omitempty"`
@@ -82,9 +85,10 @@ type Problem = adminjson.Finding
 
 // CatchUp is the progress of a newly started replica.
 type CatchUp struct {
-	// Joined is true once the replica has stored and applied the configuration that it was started for.
+	// Joined is true once the new replica has stored and applied the configuration that makes it a member.
 	Joined bool `json:"joined"`
-	// Stored is true once the replica has stored that configuration. Earlier releases don't report it.
+	// Stored is true once the new replica has stored the configuration that makes it a member. Earlier releases don't
+	// report it.
 	Stored bool       `json:"stored,omitempty"`
 	Index  raft.Index `json:"applied"`
 	Bytes  int64      `json:"installing_bytes,omitempty"`
@@ -98,8 +102,8 @@ type CatchUp struct {
 // Incoming reports whether the member is the target of an unfinished move.
 func (m Member) Incoming() bool { return m.Learner && m.Priority == IncomingPriority }
 
-// Marked reports whether the member is a voter that still has IncomingPriority, left over from an earlier release's
-// move.
+// Marked reports whether the member is a voter with IncomingPriority. Only learners should have that priority, but
+// earlier releases of this library could leave it on a voter after moving a replica.
 func (m Member) Marked() bool { return !m.Learner && m.Priority == IncomingPriority }
 
 // Member returns the member with that id.
@@ -110,13 +114,14 @@ func (g *Group) Member(id raft.PeerID) (Member, bool) {
 	return Member{}, false
 }
 
-// Has reports whether id is a member, other than an incoming one.
+// Has reports whether id is a member of the group. The learner that an unfinished move has added does not count.
 func (g *Group) Has(id raft.PeerID) bool {
 	m, ok := g.Member(id)
 	return ok && !m.Incoming()
 }
 
-// HasWitness reports whether a member is a witness, which only a leader outside a Host can add.
+// HasWitness reports whether any member of the group is a witness. A leader that runs on a node.Host never adds a
+// witness, but a standalone leader can.
 func (g *Group) HasWitness() bool {
 	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.Priority == raft.Witness })
 }
@@ -141,7 +146,7 @@ func (g *Group) Down(id raft.PeerID) bool {
 	})
 }
 
-// Broken reports whether the member has a problem for which [Breaks] is true.
+// Broken reports whether the member has a problem that makes its replica unusable, such as a full disk; see [Breaks].
 func (g *Group) Broken(id raft.PeerID) bool {
 	return slices.ContainsFunc(g.Problems, func(p Problem) bool {
 		return p.Member == id && Breaks(p.Kind)
@@ -166,7 +171,8 @@ var ErrUnsettled = errors.New("the group has not settled")
 func (g *Group) CheckHealth(leaving raft.PeerID) error {
 	counts := func(id raft.PeerID) bool {
 		m, ok := g.Member(id)
-		// Replacing a voter that is down can only help, even if others are down as well.
+		// Count the problems of the whole group (an empty id), and of the voters that stay. Ignore those voters too if
+		// the leaving member is down, because replacing it can only help.
 		return id == "" || ok && id != leaving && !m.Learner && !g.Down(leaving)
 	}
 	var unsettled error
@@ -206,12 +212,13 @@ func (g *Group) CheckTarget(id raft.PeerID) error {
 	return nil
 }
 
-// Cluster is the processes that have answered.
+// Cluster holds the status report of each process that could be reached.
 type Cluster map[raft.PeerID]*Process
 
 // Notices merges the drain and deletion records of all processes.
 func (c Cluster) Notices() (all notice.Board) {
-	for _, p := range c { // order: irrelevant, because merging is commutative
+	// order: the map's iteration order does not matter, because merging is commutative.
+	for _, p := range c {
 		if p.Notices == nil {
 			continue
 		}
@@ -224,15 +231,18 @@ func (c Cluster) Notices() (all notice.Board) {
 
 // Heed applies the drain and deletion records in b to the reports, so that plans and checks respect them.
 func (c Cluster) Heed(b notice.Board) {
-	for id, p := range c { // order: irrelevant, because each process is updated independently
+	// order: the map's iteration order does not matter, because each process is updated independently.
+	for id, p := range c {
 		p.State = b.State(id)
 	}
 	c.assignOrphans(b)
 }
 
-// KeepsNotices reports whether any process can store drain and deletion records.
+// KeepsNotices reports whether at least one process runs a release that stores notices, the records of drained
+// processes and deleted groups.
 func (c Cluster) KeepsNotices() bool {
-	for _, p := range c { // order: irrelevant, because any match gives the same result
+	// order: the map's iteration order does not matter, because any match gives the same result.
+	for _, p := range c {
 		if p.Notices != nil {
 			return true
 		}
@@ -240,8 +250,8 @@ func (c Cluster) KeepsNotices() bool {
 	return false
 }
 
-// votersInZone counts the voters of g that share a zone with the process named by of. It does not count the voter named
-// by leaving.
+// votersInZone counts the voters of g that are in the same zone as the process c[of]. The voter that is leaving the
+// group is not counted.
 func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	if c[of] == nil || c[of].Zone == "" {
 		return 0
@@ -254,7 +264,8 @@ func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	return n
 }
 
-// guessesZone reports whether the target process has a zone, and might share it with a voter whose zone is unknown.
+// guessesZone reports whether placing a voter on c[to] might put two voters into one zone unnoticed. That is so if
+// c[to] has a zone, and the process of a remaining voter has not answered, which leaves its zone unknown.
 func (c Cluster) guessesZone(g *Group, to, leaving raft.PeerID) bool {
 	return c[to].Zone != "" && slices.ContainsFunc(g.Members, func(m Member) bool {
 		return !m.Learner && m.ID != leaving && c[m.ID] == nil
@@ -289,7 +300,8 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	case err != nil:
 		return err
 	case source.Learner, g.Down(from), c[from] != nil && c[from].Crashing:
-		// No working voter is moved, so any zone is acceptable.
+		// Skip the zone checks below. The replica is a learner or is not working, so moving it can't reduce fault
+		// tolerance.
 	case c[from] != nil && c[from].Zone == c[to].Zone:
 	case c.guessesZone(g, to, from):
 		return errNoZone

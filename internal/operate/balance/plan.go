@@ -23,8 +23,10 @@ const (
 	// These steps need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
-	StepRemove      = "remove" // used only by self-repairing clusters, see planner.replace
-	StepLocate      = "locate"
+	// StepRemove removes a voter before its replacement has joined. Only self-repairing clusters use it; see
+	// planner.replace.
+	StepRemove = "remove"
+	StepLocate = "locate"
 
 	// These steps apply to a process, and have no group.
 	StepDrain   = "drain"
@@ -39,8 +41,10 @@ type Step struct {
 	Group    raft.GroupID
 	From, To raft.PeerID
 	Voters   int
-	AnyTo    bool // the planner has chosen To, so another target may be substituted
-	Life     uint64
+	// AnyTo is true if the planner, not the operator, chose the target process. Another target may then be used if this
+	// one fails.
+	AnyTo bool
+	Life  uint64
 }
 
 // Skip is a group that a plan leaves alone.
@@ -62,7 +66,8 @@ type Plan struct {
 	Steps   []Step
 	Skipped []Skip
 	Loads   []Load
-	Repairs bool // some steps replace or add a missing voter, see [Cluster.Repair]
+	// Repairs is true if some step replaces a failed voter or adds a missing one; see [Cluster.Repair].
+	Repairs bool
 }
 
 // Rebalance evens out the numbers of leaders. If replicas is true, it first ends all drains, spreads the voters over
@@ -143,18 +148,23 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 // group is a group as it will be after the steps that are planned so far.
 type group struct {
 	Group
-	led            bool // Group is the leader's own view
-	views          views
-	forked         bool // the replicas form more than one group, see views.split
+	// led is true if the embedded Group was reported by the group's leader.
+	led   bool
+	views views
+	// forked is true if the replicas form separate groups with the same ID, for example after a second bootstrap; see
+	// views.split.
+	forked         bool
 	originalLeader raft.PeerID
-	displaced      bool          // the original leader's replica is moved away, so any voter may become the leader
-	holders        []raft.PeerID // the processes that have a replica, members or not
-	steps          []Step
-	skipped        error
+	// displaced is true if the plan moves the current leader's replica to another process. Any voter may then become
+	// the next leader.
+	displaced bool
+	holders   []raft.PeerID // the processes that have a replica, members or not
+	steps     []Step
+	skipped   error
 }
 
-// membersKnown reports whether the member list is reliable: it comes from the leader, no change is in progress, and the
-// group has not split.
+// membersKnown reports whether the member list is reliable: the leader has reported it, no membership change is in
+// progress, and the replicas have not forked into separate groups.
 func (g *group) membersKnown() bool { return g.led && !g.Changing && !g.forked }
 
 func (g *group) add(kind string, from, to raft.PeerID) {
@@ -170,12 +180,14 @@ type planner struct {
 	loads             []Load
 	initialSteps      []Step // run before the steps of the groups
 	staleAddresses    map[address]bool
-	deleted           []Step // purges of the replicas that have missed the deletion of their group
-	// inCluster is true when planning for a self-repairing cluster, whose operators have other commands than those of
-	// plain Hosts.
+	// deleted holds the steps that erase leftover replicas of deleted groups.
+	deleted []Step
+	// inCluster is true when planning for the automatic repair of package cluster, and false for Hosts that an operator
+	// manages. It mainly selects which commands the error messages recommend.
 	inCluster bool
 
-	// noLeaders has the processes of Goal.NoLeaders, and those that are to lose their replicas.
+	// noLeaders lists the processes that should not lead any group: those in Goal.NoLeaders, and those whose replicas
+	// are to be moved away.
 	noLeaders []raft.PeerID
 }
 
@@ -228,8 +240,8 @@ var errForked = errors.New("its replicas belong to different groups of the same 
 var ErrWitness = errors.New("it has a witness, and placement moves only full members: " +
 	"replace the witness with one, or change this group's members by hand")
 
-// changeable returns the groups that may be changed, and records why the others are skipped. It includes groups with
-// [ErrUnsettled], because the executor waits for them.
+// changeable returns the groups that may be changed, and records why the others are skipped. A group with a transient
+// problem ([ErrUnsettled]) counts as changeable, because the plan's executor waits for such problems to pass.
 func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
@@ -261,8 +273,8 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	})
 }
 
-// planCleanup plans the steps that clean up after interrupted moves and lost disks. If the argument only is set, the
-// cleanup is limited to that process.
+// planCleanup plans the steps that clean up after interrupted moves and lost disks. If a process ID is given, it cleans
+// up only on that process.
 func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	if !g.membersKnown() {
 		return
@@ -293,7 +305,7 @@ func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	}
 }
 
-// missing returns the members whose process answers, and has no replica.
+// missing returns the members of g whose process is reachable but stores no replica of g.
 func (p *planner) missing(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		if !m.Incoming() && p.Cluster[m.ID] != nil && !slices.Contains(g.holders, m.ID) {

@@ -17,11 +17,13 @@ type Goal struct {
 	Voters map[raft.GroupID]int
 	// States has the processes that are drained or retired. They lose their replicas.
 	States map[raft.PeerID]notice.State
-	// Dead processes lose their replicas too, but only in groups whose leader also finds them down.
+	// Dead lists the processes that are considered dead. A replica on such a process is replaced only if its group's
+	// leader can't reach it either.
 	Dead []raft.PeerID
-	// Crashing processes lose their leaders and their replicas, even while they answer.
+	// Crashing lists the processes that are in a crash loop. Leaders and replicas are moved off them, even while they
+	// answer.
 	Crashing []raft.PeerID
-	// Unusable voters are replaced, see [Cluster.Unusable].
+	// Unusable holds the voters that must be replaced because they are down or broken; see [Cluster.Unusable].
 	Unusable map[Voter]bool
 	// NoLeaders lists the processes that should lead a group only if no other voter can.
 	NoLeaders []raft.PeerID
@@ -29,13 +31,14 @@ type Goal struct {
 	Even bool
 }
 
-// Voter is a voter of a group.
+// Voter identifies a voting replica by its group and its process.
 type Voter struct {
 	Group raft.GroupID
 	ID    raft.PeerID
 }
 
-// These are the degrees of urgency of a group's steps. All other steps have the urgency 0.
+// These priorities order the groups in a repair plan. Groups that lack a voter come first, then groups that need a
+// leadership transfer, then all others, which have priority 0.
 const (
 	handsOver = 1 + iota
 	missesVoter
@@ -51,9 +54,11 @@ func (goal Goal) mayCauseCrashes(g *group) bool {
 	return len(crashing) > 1 && 2*len(crashing) >= len(g.Voters())
 }
 
-// Repair plans the next round of work towards a goal. A group loses at most one replica in a round,
-// and nothing is evened out while a group is being repaired, so plan again until nothing is left.
-// The groups that miss a voter come first, and then those whose leader must hand over.
+// Repair plans the next steps towards a goal. Groups that lack a voter come first, followed by groups that need a
+// leadership transfer.
+//
+// One plan may not reach the goal: it removes at most one replica from each group, and does not rebalance while any
+// group needs repair. Execute the plan and call Repair again, until the plan is empty.
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followGoal(goal)
@@ -73,7 +78,8 @@ func (c Cluster) Repair(goal Goal) Plan {
 		case goal.mayCauseCrashes(g) && from == "":
 			g.skipped = errCrashesMost
 		case urgency[g] == 0 && p.shouldTransfer(g) && (from == g.Leader || g.CheckHealth(g.Leader) == nil):
-			// A transfer is quick and needs no free process, so it does not wait for a move. The next round plans that.
+			// Transfer the leadership first, because that is quick and needs no spare process. If a replica must move
+			// as well, the next plan moves it.
 			urgency[g], even, whole = handsOver, false, append(whole, g)
 		case from != "":
 			p.replace(g, from, goal.Unusable[Voter{g.ID, from}])
@@ -131,9 +137,9 @@ func (p *planner) followGoal(goal Goal) {
 	}
 }
 
-// trustAddresses marks a configured address as stale whenever its process advertises another address. That is right in
-// a cluster, which uses only advertised addresses. It is also necessary: the replicas find a moved process by
-// themselves, so no leader would report the process as down.
+// trustAddresses marks a member's address in a group's configuration as stale if the member's process advertises a
+// different one. This is safe because package cluster uses only advertised addresses. Waiting for a leader to report
+// the member as down would not work, because replicas find a process at its new address by themselves.
 func (p *planner) trustAddresses() {
 	for _, g := range p.groups {
 		for _, m := range filter(g.Members, p.advertisesOtherAddr) {
@@ -159,9 +165,9 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	return next
 }
 
-// replace plans to move the replica that is on the process from. Normally the new replica joins first. The old voter is
-// removed first if the target has that voter's address. It is also removed first if its replica has failed, and can be
-// rebuilt only on the same process.
+// replace plans to replace g's replica on the given process. Normally the new replica joins before the old one is
+// removed. The order is reversed in two cases: if the target process now has the old voter's address, or if the old
+// replica has failed and can be rebuilt only on the same process.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	removable := func(id raft.PeerID) bool {
 		m, _ := g.Member(id)
@@ -219,7 +225,8 @@ func (g *group) failure() error {
 		len(broken), len(g.Voters()))
 }
 
-// Settled returns the leader's view of each group that has no membership change in progress and has not split.
+// Settled returns the groups whose member lists are reliable, as their leaders report them. It omits groups that are
+// changing members, or whose replicas have forked into separate groups.
 func (c Cluster) Settled() (groups []Group) {
 	for _, g := range filter(c.newPlanner().groups, (*group).membersKnown) {
 		groups = append(groups, g.Group)

@@ -49,7 +49,7 @@ func (g *group) drop(id raft.PeerID) {
 	g.holders = slices.DeleteFunc(g.holders, func(other raft.PeerID) bool { return other == id })
 }
 
-// evict moves a replica to the best process, and reports whether there is one.
+// evict plans to move g's replica off the given process. It returns false if no other process can take the replica.
 func (p *planner) evict(g *group, from raft.PeerID) bool {
 	to, ok := p.choose(g, from)
 	if ok {
@@ -69,7 +69,8 @@ func (p *planner) checkRoom(g *group, to raft.PeerID) error {
 	return nil
 }
 
-// objection returns why the process to can't take a replica, or nil. from is empty if a voter is added, not moved.
+// objection returns an error if the target process can't take a replica of g. The source, from, is empty if the replica
+// is added instead of moved.
 func (p *planner) objection(g *group, from, to raft.PeerID) error {
 	return cmp.Or(p.check(&g.Group, from, to), p.checkRoom(g, to))
 }
@@ -78,7 +79,8 @@ func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
 	return filter(p.ids, func(to raft.PeerID) bool { return p.objection(g, from, to) == nil })
 }
 
-// choose returns the best process for a replica, or skips the group.
+// choose returns the best process for a new replica of g. If no process qualifies, it records the reason in g.skipped,
+// and returns false.
 func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
 	to, ok := p.best(&g.Group, from, p.targets(g, from), p.replicas)
 	if !ok {
@@ -87,8 +89,8 @@ func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
 	return to, ok
 }
 
-// best picks one of the targets. It prefers the zone with the fewest voters, then the target of an unfinished move,
-// then the process with the fewest replicas.
+// best picks the process for a new replica of g from the given candidates. It prefers the zone with the fewest of g's
+// voters. Ties go to the destination of an unfinished move, and then to the process with the fewest replicas.
 func (c Cluster) best(
 	g *Group, from raft.PeerID, targets []raft.PeerID, replicas map[raft.PeerID]int,
 ) (raft.PeerID, bool) {
@@ -131,9 +133,9 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	return errors.New(text)
 }
 
-// Substitute returns the best other target for a move or addition whose planned target has failed. replicas is the
-// number of replicas that each process has after the plan. Unless the source is drained or down, the move must still
-// improve the balance.
+// Substitute picks another process for a new replica of g, after the planned target has failed. The replicas map says
+// how many replicas each process will have once the plan is done. Unless the source process is drained or down,
+// Substitute accepts only a target that still improves the balance.
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
@@ -180,16 +182,17 @@ func (p *planner) spreadOne(g *group) bool {
 	return false
 }
 
-// improves reports whether moving a voter is allowed, and narrows the gap between the two replica counts. Each such
-// move lowers the sum of the squared counts, so planning terminates. Learners never move, because the application has
-// placed them where it reads.
+// improves reports whether g's voter may move between the two processes, and whether that would bring their replica
+// counts closer together. Each such move lowers the sum of the squared counts, so planning terminates. Learners are
+// never moved, because the application has placed them where it needs local reads.
 func (p *planner) improves(g *group, from, to raft.PeerID) bool {
 	m, _ := g.Member(from)
 	return !m.Learner && p.replicas[from] > p.replicas[to]+1 && p.Cluster[from].Managed &&
 		p.objection(g, from, to) == nil
 }
 
-// spreadReplicas moves voters from the fullest processes to the emptiest, until no move improves.
+// spreadReplicas moves voters from the processes with the most replicas to those with the fewest, until no move
+// improves the balance.
 func (p *planner) spreadReplicas(groups []*group) {
 	for _, g := range filter(groups, func(g *group) bool { return g.Incoming() != "" }) {
 		for _, from := range slices.Backward(p.ascending(p.replicas)) {
@@ -214,11 +217,14 @@ func (p *planner) spreadReplicas(groups []*group) {
 
 type pair struct{ from, to raft.PeerID }
 
-// sweep tries each replica at most once for each target, so its time is linear in the groups.
+// sweep is one pass over all replicas in search of moves that improve the balance. It tries each replica at most once
+// per target process, so its running time is linear in the number of groups.
 type sweep struct {
 	*planner
-	on    map[raft.PeerID][]*group
-	tried map[pair]int // how many groups of on[from] were tried for each pair
+	on map[raft.PeerID][]*group
+	// tried counts, for each pair of source and target process, how many of the source's groups were already considered
+	// for a move.
+	tried map[pair]int
 }
 
 func (s *sweep) moveOne() bool {
