@@ -29,15 +29,17 @@ type Cluster interface {
 
 	// Sync brings the local copy of the directory group's state up to date. It needs a quorum.
 	Sync(ctx context.Context) error
-	// Lists reports whether the local copy lists the process.
+	// Lists reports whether the process is registered in the directory group, according to the locally cached state.
 	Lists(id raft.PeerID) bool
-	// Stray returns the name that a group would get if it were adopted, and whether it was deleted.
+	// Stray describes a group that some process stores, but that the cluster's catalog does not list. It returns the
+	// name under which the group would be listed, and whether the group is known to be deleted.
 	Stray(id raft.GroupID) (name string, deleted bool)
 	// Keeps reports whether the local replica of a deleted group is kept until an operator discards it.
 	Keeps(id raft.GroupID) bool
-	// Intent returns the desired state of the cluster from the local copy.
+	// Intent returns the desired state of the cluster, from this process's cached copy of the directory group's state.
 	Intent() Intent
-	// Lookup returns the named group from the local copy, if the group is ready.
+	// Lookup returns the named group from the locally cached directory state. It returns false unless the group is
+	// ready for requests.
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.
 	Ready(ctx context.Context) error
@@ -52,13 +54,17 @@ type Cluster interface {
 	Discard(ctx context.Context, name string) error
 	// Stages reports whether all processes support staged groups: hidden groups into which backups are restored.
 	Stages() bool
-	// Reserve prevents empty groups from being created under these names until they are restored.
+	// Reserve sets group names aside for a restore, so that nobody can create an empty group under them before the
+	// restore completes.
 	Reserve(ctx context.Context, names []string) error
-	// Stage bootstraps a staged group for a backup that ends at the index last.
+	// Stage bootstraps the hidden group into which a backup of the named group will be restored. last is the backup's
+	// last log index.
 	Stage(ctx context.Context, name string, last raft.Index) (adminjson.ClusterGroup, error)
-	// AwaitsBackup reports whether a replica of a staged group has yet to apply its backup.
+	// AwaitsBackup reports whether the replica belongs to a group that was created for a restore, and has not applied
+	// the backup yet.
 	AwaitsBackup(replica *node.Node) bool
-	// Restored is called after a group was restored. A staged group then takes over its real name.
+	// Restored is called after a backup was restored into a group. If that is a hidden group created by Stage, it now
+	// becomes visible under its real name.
 	Restored(ctx context.Context, id raft.GroupID) error
 	// Adopt registers a running group in the directory group, as its leader describes it.
 	Adopt(ctx context.Context, leader adminjson.GroupRow) error
@@ -74,16 +80,20 @@ type Cluster interface {
 
 // Intent is the desired state of the cluster, as the directory group stores it. The caller may modify it.
 type Intent struct {
-	Replicas  int // the number of replicas per group
-	Paused    bool
-	Processes []adminjson.ClusterProcess // without State and the counts
-	// Groups have Name, Group and Replicas, and a State while they are created or deleted.
+	Replicas int // the number of replicas per group
+	Paused   bool
+	// Processes lists the registered processes. Their State and their counts of replicas and leaders are not filled in.
+	Processes []adminjson.ClusterProcess
+	// Groups lists the registered groups. Only the fields Name, Group and Replicas are filled in, plus State for a
+	// group that is being created or deleted.
 	Groups []adminjson.ClusterGroup
-	// Returned lists the names whose groups were adopted after a restore of the same name had begun.
+	// Returned lists the group names with an unfinished restore under which an existing group has reappeared, and was
+	// registered after the restore began.
 	Returned []string
 }
 
-// RepairStatus is the status of repair and balancing. Its moves name groups by id.
+// RepairStatus is the status of automatic repair and balancing. The entries of Moves identify groups by ID, not by
+// name.
 type RepairStatus struct {
 	adminjson.Repair
 	Dead []raft.PeerID `json:"dead,omitempty"`
@@ -95,8 +105,8 @@ type RepairStatus struct {
 	Partitioned bool `json:"blind,omitempty"`
 }
 
-// Handle gives package admin the Monitor of a cluster without adding to the cluster's API. cluster.Cluster embeds a
-// Handle, which has no exported methods.
+// Handle lets package admin reach a cluster's [Monitor], which serves operator requests. cluster.Cluster embeds a
+// Handle. That adds nothing to the public API, because Handle has no exported methods.
 type Handle struct{ held *Monitor }
 
 func (h Handle) monitor() *Monitor { return h.held }

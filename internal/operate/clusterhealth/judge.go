@@ -44,13 +44,17 @@ func CheckStates(names []string) error {
 
 // facts is the input for a cluster's health verdict.
 type facts struct {
-	id       raft.PeerID
-	cluster  string
-	time     time.Time
-	intent   Intent // always lists at least this process
-	quorum   bool   // a quorum of the directory group has confirmed intent
-	unjoined bool   // the directory group does not list this process
-	starting string // what the autopilot waits for, while no process is listed
+	id      raft.PeerID
+	cluster string
+	time    time.Time
+	// intent is the cluster's desired state. Its list of processes always includes this process.
+	intent Intent
+	// quorum is true if a quorum of the directory group has confirmed that the desired state is up to date.
+	quorum   bool
+	unjoined bool // the directory group does not list this process
+	// starting describes what this process is waiting for in order to join or bootstrap the directory group. It is
+	// empty once any process is registered.
+	starting string
 
 	stray   func(raft.GroupID) (name string, deleted bool)
 	reports map[raft.PeerID]*report
@@ -176,7 +180,9 @@ func (j *viewBuilder) judgeDirectory() {
 	default:
 		j.Health.Spare = *leader.Spare
 		for _, f := range g.Problems {
-			if j.silent[f.Member] == nil { // judgeProcesses reports silent processes
+			// Skip the problems of members whose process did not answer, because judgeProcesses reports those
+			// processes.
+			if j.silent[f.Member] == nil {
 				j.problem(f.Member, kindDirectory, "in the directory: %s", f.Text)
 			}
 		}
@@ -248,7 +254,7 @@ func (j *viewBuilder) judgeRepair() {
 	}
 }
 
-// nameOf returns the name of the group with an id. It returns any other text as it is.
+// nameOf returns the name of the group with the given ID, or id itself if there is no such group.
 func (j *viewBuilder) nameOf(id string) string {
 	for _, g := range j.Groups {
 		if string(g.Group) == id {

@@ -89,7 +89,8 @@ func (j *viewBuilder) judgeListed(g *adminjson.ClusterGroup, replicas []Replica)
 			j.judgePlacement(g)
 		}
 	}
-	// During a move, the group lists a new member before the directory group does.
+	// Combine the directory group's replica list with the group's own configuration. During a move, the new member
+	// appears in the configuration first.
 	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
 	slices.Sort(holders)
 	for _, id := range slices.Compact(holders) {
@@ -137,15 +138,16 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		r.GroupRow = new(*r.GroupRow)
 		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
 			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
-			// Drop the findings that would repeat a single finding about the whole group, or about a member without a
-			// replica.
+			// Drop redundant findings. A missing leader is reported once for the whole group, and is normal on a
+			// learner that is just joining. A member that stores no replica also gets a single finding elsewhere.
 			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
 				!stored && slices.Contains(all.Members, f.Member)
 		})
 		return r
 	}
 	for _, r := range replicas {
-		if slices.Contains(all.Members, r.On) { // other replicas are left over from moves
+		// Ignore replicas on processes that are not members of the group. They are left over from moves.
+		if slices.Contains(all.Members, r.On) {
 			all.Replicas = append(all.Replicas, relevant(r))
 		}
 	}
@@ -180,7 +182,8 @@ func (j *viewBuilder) absent(id raft.PeerID) adminjson.Finding {
 	return newFinding(id, KindMissing, "is a member, but does not have the group at present")
 }
 
-// judgePlacement adds the findings that a group can't make itself: too few voters, or a majority in one zone.
+// judgePlacement reports a group that has too few voters, or a majority of its voters in one zone. The group's own
+// health check can't detect either.
 func (j *viewBuilder) judgePlacement(g *adminjson.ClusterGroup) {
 	if want := j.intent.Replicas; len(g.Voters) < min(want, j.activeProcesses) {
 		g.State = health.Worse(g.State, health.Degraded)

@@ -11,7 +11,8 @@ import (
 // KindKept is the kind of the finding about a retired process that stores replicas of deleted groups.
 const KindKept = "kept"
 
-// KeptAdvice describes a process with a kept replica. The process is the subject of the sentence.
+// KeptAdvice is the warning about a retired process that still stores a replica of a deleted group. Callers put the
+// name of the process in front of it.
 const KeptAdvice = "is retired, and keeps its replica of a deleted or replaced group, which may have acknowledged " +
 	"writes that no other group has. To read them, stop the process, and run your program with " +
 	"\"inspect state DIR --group ID\". To discard them, empty its data directory once it is drained, or call " +

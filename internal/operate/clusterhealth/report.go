@@ -16,10 +16,11 @@ type report struct {
 	Directory    *adminjson.GroupRow  `json:"directory,omitempty"` // nil if the directory group's member does not run
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`
-	// Empty lists the staged groups that this process leads, and that have applied their whole log without finding a
-	// backup.
+	// Empty lists the groups that were created to receive a backup, but have none anywhere in their log. It includes
+	// only groups that this process leads.
 	Empty []raft.GroupID `json:"empty,omitempty"`
-	// Kept lists the deleted groups whose replicas this process keeps. Groups does not include them.
+	// Kept lists the deleted groups whose replicas this process leaves on disk until an operator discards them. They
+	// don't appear in the Groups field.
 	Kept []raft.GroupID `json:"kept,omitempty"`
 }
 
@@ -54,7 +55,7 @@ func Unstarted(id raft.PeerID) node.Health {
 	return node.Health{Problems: []node.Finding{node.Finding(health.NotStarted(id))}}
 }
 
-// Row describes a replica. The status is nil if it does not run.
+// Row converts a replica's status and health to their JSON form. s is nil if the replica is not running.
 func Row(g raft.GroupID, s *node.Status, v node.Health) adminjson.GroupRow {
 	row := adminjson.GroupRow{
 		Group: g, State: string(v.State()),
