@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The states of a group summarize its verdict in one word. They are documented at node.GroupState, and never change.
-// Unstarted is also a kind of finding.
+// These states summarize a group's health in one word. They are documented at node.GroupState, and the strings must
+// never change. Unstarted is also used as a value of Finding.Kind.
 const (
 	OK          = "ok"
 	Unconfirmed = "unconfirmed"
@@ -32,10 +32,11 @@ func CheckStates(names []string) error {
 	return nil
 }
 
-// StateWith returns the state of a group that has a problem of this kind, and none worse.
+// StateWith returns the health state of a group whose worst problem is of the given kind.
 func StateWith(kind string) string {
 	switch kind {
-	case Failed, NoLeader, Blocked, LacksState: // a verdict reports these kinds only for its own member
+	// A member reports these problems only about itself, so the group is unavailable through that member.
+	case Failed, NoLeader, Blocked, LacksState:
 		return Unavailable
 	case Stopped, Unstarted:
 		return Unstarted
@@ -55,7 +56,7 @@ func Worse(a, b string) string {
 
 func rank(state string) int { return slices.Index(States, state) }
 
-// NotStarted is the problem of a group that a Host has stored, and does not run.
+// NotStarted returns the health finding for a group that is on a Host's disk, but is not running.
 func NotStarted(id raft.PeerID) Finding {
 	return Finding{id, Unstarted, "the group is stored, but the program has not started it: start " +
 		"it, or delete it with Host.Remove"}
@@ -64,7 +65,7 @@ func NotStarted(id raft.PeerID) Finding {
 // MaxExamples is how many groups a summary names.
 const MaxExamples = 5
 
-// Summary is a finding that several groups share. Its text is that of the first example.
+// Summary is a health finding that several groups share. Its text is taken from the group with the lowest ID.
 type Summary struct {
 	Finding
 	Groups   int
@@ -95,8 +96,8 @@ func Some(first []raft.GroupID, n int) string {
 	return fmt.Sprintf("%d groups (%s)", n, strings.Join(names, ", "))
 }
 
-// Tally sums up findings by member and kind, so that a dead process is one line however many groups
-// it had. The zero value is empty.
+// Tally merges the health findings of many groups by member and kind, so that a dead process is reported once instead
+// of once per group. The zero value is ready to use.
 type Tally struct{ by map[Finding]*tallied }
 
 type tallied struct {
@@ -127,7 +128,7 @@ func (t *Tally) Add(g raft.GroupID, f Finding) {
 	s.Examples = slices.Insert(s.Examples, at, g)[:min(s.Groups, MaxExamples)]
 }
 
-// Summaries returns the worst first, and of equally bad ones the most frequent.
+// Summaries returns the merged findings, the most severe first. Ties go to the finding that affects more groups.
 func (t *Tally) Summaries() (list []Summary) {
 	for _, s := range t.by {
 		list = append(list, s.Summary)
