@@ -47,7 +47,8 @@ func (s *Server) Close() {
 	}
 }
 
-// Answer answers one [Call].
+// Answer handles one message that another process has sent with a [Call] as part of a relayed HTTP request, and returns
+// the reply.
 func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) ([]byte, error) {
 	h, data, err := decode(message)
 	if err != nil {
@@ -73,7 +74,9 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 		select {
 		case in <- piece{head{Last: h.Last}, data}:
 			if h.Last {
-				continue // also wait for the response, so that a short request takes only one call
+				// The request body is complete. Wait for the response before replying, so that a short HTTP request
+				// takes only one round trip.
+				continue
 			}
 			return encode(head{Taken: true}, nil), nil
 		case p := <-r.out:
@@ -89,8 +92,9 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 	}
 }
 
-// lookUp returns the open request with a random ID, or nil. It ignores the sender, because the calls of one request may
-// be forwarded by different processes.
+// lookUp returns the open request with the given ID, or nil. It searches the requests of all senders, because the
+// messages of one request may be forwarded by different processes. IDs are random, so they don't collide between
+// senders.
 func (s *Server) lookUp(id uint64) *openRequest {
 	for _, requests := range s.open {
 		if r := requests[id]; r != nil {
@@ -100,7 +104,8 @@ func (s *Server) lookUp(id uint64) *openRequest {
 	return nil
 }
 
-// find returns the request that a call belongs to. The first call of a request starts its handler.
+// find returns the relayed HTTP request that the message with header h belongs to. For the first message of a request,
+// it creates the request, and starts the HTTP handler.
 func (s *Server) find(from raft.PeerID, h head) (*openRequest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,10 +175,11 @@ type piece struct {
 
 // openRequest is a relayed request in progress. The handler uses it both as the request body and as its ResponseWriter.
 type openRequest struct {
-	ctx       context.Context
-	cancel    context.CancelFunc
-	idle      *time.Timer
-	abandoned chan struct{} // closed when the handler has returned, and nothing more comes from out
+	ctx    context.Context
+	cancel context.CancelFunc
+	idle   *time.Timer
+	// abandoned is closed when the HTTP handler has returned, and no more response data will follow.
+	abandoned chan struct{}
 	in, out   chan piece
 
 	// Only the handler's goroutine uses the remaining fields.
