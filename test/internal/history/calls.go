@@ -9,22 +9,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// call is a request for a group name of a [Directed] system, with the outcome that its caller saw.
+// call records one request to a named group, such as a write or a deletion, and the outcome that its caller saw. Only
+// tests of a [Directed] system use it.
 type call struct {
 	kind kind
 	name raft.GroupID
 	via  raft.PeerID
-	// began and ended are unique times since the start of the history. While the call runs, ended is never.
+	// began and ended are measured from the start of the test run, and no two such times are equal. While the call is
+	// in progress, ended is the maximum duration.
 	began, ended time.Duration
-	// clock is the exact time at which the call began. The field began may be nanoseconds later, to keep times unique.
+	// clock is the exact time at which the call began. In contrast, call.began may be shifted by nanoseconds to make it
+	// unique.
 	clock time.Time
 	err   error
 	// noGroup is true if err says that there is no such group.
 	noGroup bool
 
-	// item is the item that a write appends.
+	// item is the unique number that the call appends to the group's list, if the call is a write.
 	item int
-	// appliedOn lists the machines that have applied a write.
+	// appliedOn lists the machines whose state machines have applied this call, if it is a write.
 	appliedOn []raft.PeerID
 	// items is the state after a write, or the state that a read has returned.
 	items []int
@@ -45,10 +48,10 @@ const (
 	deletion  kind = "deletion"
 	backup    kind = "backup"
 	restoring kind = "restore"
-	// spoiling is a write that fails halfway.
+	// spoiling is a write whose command deliberately fails halfway through being applied.
 	spoiling kind = "failing write"
-	// recovery is a pseudo call that spans a time in which a group may lose data. One such time is while the group has
-	// lost its majority. Another is while a majority that was believed lost runs again.
+	// recovery is not a real request. It marks a period in which a group is allowed to lose data: while the group has
+	// lost its majority, or while voters that a forced recovery had excluded are running again.
 	recovery kind = "recovery"
 )
 
@@ -71,11 +74,11 @@ func (c *call) succeeded() bool { return c.ended != never && c.err == nil }
 // refused reports whether the caller was told that the call has had no effect.
 func (c *call) refused() bool { return c.err != nil && raft.OutcomeOf(c.err) == raft.NotAppended }
 
-// hasState reports whether the call has returned a state, which may be stale.
+// hasState reports whether the call has returned the group's items: it is a successful write, read or stale read.
 func (c *call) hasState() bool  { return c.isCurrent() || c.succeeded() && c.kind == staleRead }
 func (c *call) isCurrent() bool { return c.succeeded() && (c.kind == write || c.kind == read) }
 
-// record is the calls for one name, in the order in which they began.
+// record lists all calls to one group name, in the order in which they began.
 type record []*call
 
 // until returns the latest time at which a call may take effect. The system may still complete a call that has failed,
@@ -103,13 +106,13 @@ func (r record) during(from, to time.Duration, kinds ...kind) (list record) {
 	return list
 }
 
-// resets returns the calls that may have replaced the state between two moments.
+// resets returns the deletions, restores and recoveries that may have replaced the group's state in the given interval.
 func (r record) resets(from, to time.Duration) record {
 	return r.during(from, to, deletion, restoring, recovery)
 }
 
-// acknowledged returns the longest state that was acknowledged before c began, and that no deletion, restore or
-// recovery can have replaced before c ended.
+// acknowledged returns the items that call c must see: the longest list that a write or a linearizable read had
+// returned before c began. It ignores lists that a deletion, restore or recovery may have replaced before c ended.
 func (r record) acknowledged(c *call) (items []int) {
 	for _, a := range r {
 		if a.isCurrent() && a.ended < c.began && len(a.items) > len(items) &&

@@ -14,28 +14,31 @@ import (
 )
 
 const (
-	// readersMissNothing requires that a reader of a feed gets each event once and in order, whichever machines it
-	// reads from. The reader is not kept waiting for acknowledged events, and gets [typed.ErrCursor] only if events
-	// were dropped or the state was replaced.
+	// readersMissNothing names the check that a reader of an event feed gets each event once and in order, even if it
+	// switches machines. Events of acknowledged writes must arrive promptly. The reader may get [typed.ErrCursor] only
+	// if the feed has dropped old events, or the group's state was replaced.
 	readersMissNothing = "readers miss nothing"
-	// allIsDelivered requires that the receiver gets each event at least once, and only after it has accepted the
-	// previous event.
+	// allIsDelivered names the check that a group delivers each event to the external receiver at least once, and only
+	// after the receiver has accepted the previous event.
 	allIsDelivered = "all is delivered"
 )
 
 // readers is the number of concurrent feed readers.
 const readers = 2
 
-// readerTimeout is how long a reader may go without a batch or an error. It is a few times the ten election timeouts
-// that the manual names, because a call may first wait for the directory group.
+// readerTimeout is how long a feed reader may wait without getting a batch or an error. docs/TIMERS_AND_FEEDS.md
+// promises about ten election timeouts. The test allows a few times that, because a call may first wait for the
+// directory group.
 const readerTimeout = 3 * verdictDelay
 
-// reader follows the feed of one name.
+// reader is a test client that follows the event feed of one named group.
 type reader struct {
 	name   raft.GroupID
 	prefix string
-	since  time.Duration // when the reader asked for its initial position
-	Tail                 // the position up to which it has read
+	// since is when the reader requested its starting position in the feed.
+	since time.Duration
+	// Tail is the position in the feed up to which the reader has read.
+	Tail
 }
 
 func (f *reader) String() string {
@@ -53,8 +56,9 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 	return t, err
 }
 
-// keepReading runs a feed reader, mostly on the group that the faults target. It switches machines, at once or after a
-// pause, so that either the next replica or the reader may be behind.
+// keepReading runs a client that reads an event feed, usually of the group into which faults are being injected. The
+// client keeps switching machines. Sometimes it switches at once, so that the new replica may lag behind its cursor.
+// Sometimes it pauses first, so that it falls behind the feed.
 func (r *run) keepReading(ctx context.Context, d dice) {
 	var f *reader
 	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, verdictDelay}
@@ -66,7 +70,9 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 				f.name = r.target.alias
 			}
 			if r.Excuse(checkers.OldMajority, len(r.strandedGroups(f.name)) > 0) {
-				f.since = 0 // the reader may meet the groups from both before and after an earlier deletion
+				// A deleted group of this name may still be running, so the reader may reach either it or its
+				// successor. Backdate the reader's start, so that the checks allow for that earlier deletion.
+				f.since = 0
 			}
 			var err error
 			if f.Tail, err = r.tail(f.name, m); err != nil {
@@ -78,8 +84,8 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 	}
 }
 
-// follow reads the feed through m for about the duration stay, and reports whether the reader's cursor is still
-// usable.
+// follow reads the event feed through machine m for about the given duration. It reports whether the reader's cursor is
+// still usable afterwards.
 func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Duration) bool {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -112,8 +118,9 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	return !errors.Is(end, ErrNoGroup)
 }
 
-// checkBatch checks a batch of events, and advances the reader. The parameter waited is false for the first batch from
-// a replica, which may still be behind. Later batches may be empty only if the reader has caught up.
+// checkBatch checks a batch of events, and advances the reader's cursor. A batch may be empty only if the reader has
+// caught up. The first batch from a replica is exempt, because the replica may still lag; the caller marks that batch
+// by passing waited=false.
 func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 	for _, e := range batch.Events {
 		r.Counts["events read"]++
@@ -140,7 +147,8 @@ func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 
 func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
 	r.Counts["cursors lost"]++
-	var read int // the events up to the cursor, also those with other keys
+	// read is the number of events up to the cursor, including those that the reader's key prefix has filtered out.
+	var read int
 	_, _ = fmt.Sscanf(string(f.Cursor), "%d-", &read)
 	t, failed := r.tail(f.name, m)
 	if failed == nil && latest(t.Last).Number-read <= keptEvents &&
@@ -149,7 +157,8 @@ func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
 	}
 }
 
-// checkEvent compares an event with the answer that the writer of its item got.
+// checkEvent checks that an event agrees with the result of the write that produced it. For example, a rejected write
+// must not produce an event.
 func (r *run) checkEvent(checker string, e typed.Event[Event]) {
 	if r.checkAlarm(e); e.Key != keys[added] {
 		return
@@ -161,7 +170,8 @@ func (r *run) checkEvent(checker string, e typed.Event[Event]) {
 	}
 }
 
-// Receive implements [Program]. It fails now and then, and may be slow.
+// Receive implements [Program]. It acts as the external receiver of a group's events, and checks their order. It
+// randomly fails or stalls.
 func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,8 +207,8 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 	return err
 }
 
-// checkFeedEnds checks at the end of a history that a group's last event gets delivered. Each group has just
-// acknowledged a write by then.
+// checkFeedEnds checks, at the end of a test run, that the named group's last event gets delivered. There is such an
+// event, because the test has just written to every group.
 func (r *run) checkFeedEnds(name raft.GroupID) {
 	var t Tail
 	var err error

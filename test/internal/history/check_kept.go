@@ -8,19 +8,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Retired machines that are only cut off go on serving a group that the others have deleted or replaced. This file
-// checks lastCopiesAreKept for such a stranded group: the system never erases a write that the group has acknowledged
-// after its deletion, and the health verdict names a machine that stores the write.
+// A group is stranded if it keeps running on retired machines behind a network partition, after the rest of the cluster
+// has deleted or replaced it. This file checks that the system never erases a write that a stranded group has
+// acknowledged, and that the health report names a machine that stores the write. Failures are reported under
+// lastCopiesAreKept.
 
-// stranded is a group that may have missed its deletion, as it was when a call began.
+// stranded describes a group that may still be running because it has not learned of its own deletion. It is captured
+// when a client's call begins.
 type stranded struct {
 	*group
-	// wasDeleted is true if the deletion had succeeded, or the name had gone to another group.
+	// wasDeleted is true if the group had already been deleted or replaced when the client's call began.
 	wasDeleted bool
 }
 
-// strandedGroups returns the groups with this name that may have missed their deletion. It returns nil once the faults
-// have been over for verdictDelay, because by then all groups must have learned of the deletion.
+// strandedGroups returns the groups of this name that may still be running because they have not learned of their own
+// deletion. It returns nil once there has been no fault for verdictDelay, because every group must have learned of its
+// deletion by then.
 func (r *run) strandedGroups(name raft.GroupID) (list []stranded) {
 	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > verdictDelay {
 		return nil
@@ -34,8 +37,9 @@ func (r *run) strandedGroups(name raft.GroupID) (list []stranded) {
 	return list
 }
 
-// closeStranded reports whether one of the groups may have answered the successful call c. If so, it ends the call, and
-// takes it out of the record of its name, because the stranded group's history has forked from the name's.
+// closeStranded reports whether the successful call c may have been answered by one of the given groups, which may have
+// kept running after their deletion. If so, it marks c as ended, and removes c from the calls recorded for the group
+// name. Such a group's state has diverged, so c can't be compared with the other calls.
 func (r *run) closeStranded(c *call, groups []stranded) bool {
 	at := slices.IndexFunc(groups, func(g stranded) bool {
 		return len(c.items) == 0 || r.arrived[c.items[len(c.items)-1]] == g.group
@@ -59,7 +63,8 @@ func (r *run) closeStranded(c *call, groups []stranded) bool {
 	return true
 }
 
-// checkLateWritesAreKept fails if all machines that have applied a late write have erased their replicas by themselves.
+// checkLateWritesAreKept checks the writes that a group has acknowledged after its deletion. It fails if the system has
+// erased every replica that applied such a write.
 func (r *run) checkLateWritesAreKept() {
 	for _, g := range r.groups {
 		mayKeep := func(id raft.PeerID) bool {
@@ -75,17 +80,21 @@ func (r *run) checkLateWritesAreKept() {
 	}
 }
 
-// outliveDeletion deletes or replaces a group whose majority is on the retired machines of side, and writes through
-// those machines. It often reconnects them afterwards, and checks that the writes are kept and reported.
+// outliveDeletion tests a group that keeps running after its deletion. The given machines hold g's majority, and are
+// retired and partitioned from the rest. outliveDeletion deletes or replaces g, and then writes to g through those
+// machines. It often heals the partition afterwards, and checks that the writes stay on disk and show up in the health
+// report.
 func (r *run) outliveDeletion(g *group, side []*machine, d dice) {
 	others := filter(r.machines, func(m *machine) bool { return m.runs() && !slices.Contains(side, m) })
 	c := Command{Verb: Delete, Group: g.alias, From: pick(d, others).ID}
 	if b := pick(d, r.backups); b != nil && d.oneIn(2) {
 		c.Verb, c.Backup, c.source = Restore, b.archive, b
 	}
-	// A restore may take effect long before it returns, because the name stays reserved for a while.
+	// Note before the command starts that g may keep running after it is deleted or replaced. Afterwards would be too
+	// late: a restore can take effect long before it returns, because it waits for the group's name to become reusable.
 	g.missed = true
-	_ = r.execute(r.begin(c), 0) // execute checks the result
+	// The error can be ignored, because r.execute itself checks the command's result.
+	_ = r.execute(r.begin(c), 0)
 	r.pause(clientTimeout)
 	r.askAll(write, side, g.alias)
 	r.pause(clientTimeout)

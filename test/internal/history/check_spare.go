@@ -9,17 +9,18 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// spareIsKept requires that no automatic step reduces the number of failures that a group tolerates. Each committed
-// change of the voters is judged by the machines' real state, not by the health verdict that it was based on. The
-// change must leave as many working voters beyond a majority as before, and must not concentrate working voters in a
-// zone. And no voter's data may be deleted.
+// spareIsKept names the check that the system never reduces a group's fault tolerance on its own. A committed change of
+// voters must not lower the number of working voters beyond a majority, and must not concentrate working voters in one
+// zone. The system also must not delete a voter's data.
 //
-// The verdict may be late, so a machine that has just failed or recovered counts as whichever justifies the step. A
-// removal from an unattended group is exempt, because the operator has decided it.
+// The check uses the machines' true state, which the system learns only with a delay. So a machine that has just failed
+// or recovered counts as up or down, whichever justifies the change. Removals that an operator has requested from an
+// autopilot are exempt.
 const spareIsKept = "spare is kept"
 
-// noteUndecided records which groups have an uncommitted configuration. It is called before each operation. A fault
-// can delay a commit indefinitely, and the change must be judged by the situation in which it was proposed.
+// noteUndecided records since when each group has had an uncommitted membership change. It is called before each test
+// operation. The checks must use the machines' state at the time when the change was proposed, because a fault can
+// delay the commit indefinitely.
 func (r *run) noteUndecided() {
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(r.machines, func(m *machine) bool {
@@ -42,7 +43,9 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 	for _, p := range g.conf.Members() {
 		if was, ok := before.Peer(p.ID); ok && was.Addr != p.Addr {
-			r.markChanged(r.machine(p.ID)) // only now can the others reach the machine
+			// Treat the machine as just recovered, because the other members can reach it only now that its new address
+			// is committed.
+			r.markChanged(r.machine(p.ID))
 		}
 	}
 	since, old, next := decided.Add(-verdictDelay), before.Voters, g.conf.Voters
@@ -105,7 +108,8 @@ func (r *run) checkDeletionKeepsSpare(g *group, id raft.PeerID) {
 	}
 }
 
-// mayRebuild reports whether a voter has failed, and the group has a majority without it.
+// mayRebuild reports whether the system may delete a voter's replica in order to rebuild it. It may if the replica has
+// panicked, and the group has a majority without it.
 func (r *run) mayRebuild(g *group, id raft.PeerID) bool {
 	return r.panicked[replica{id, g.name}] && r.keepsMajority(g, false, []*machine{r.machine(id)})
 }

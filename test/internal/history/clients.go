@@ -39,7 +39,7 @@ func (r *run) close(c *call, err error) {
 	r.reportJudged()
 }
 
-// reportJudged moves the failures that the judge has found into the result of the history.
+// reportJudged moves the violations that r.judge has found in the clients' calls into the result of the test run.
 func (r *run) reportJudged() {
 	for _, f := range r.judge.failures {
 		if !r.hasFailed(f.Checker) {
@@ -86,7 +86,8 @@ func (r *run) askAll(k kind, machines []*machine, names ...raft.GroupID) {
 	}
 }
 
-// keepAsking runs the clients of a [Directed] system. In some histories they are so slow that groups become quiescent.
+// keepAsking sends random reads and writes to the groups of a [Directed] system until ctx ends. In some test runs it
+// pauses long enough for idle groups to stop their heartbeats.
 func (r *run) keepAsking(ctx context.Context, d dice) {
 	gap := pick(d, []time.Duration{time.Second, time.Second, 4 * time.Second})
 	for ; ctx.Err() == nil; r.pause(d.upTo(gap)) {
@@ -102,7 +103,8 @@ func (r *run) keepAsking(ctx context.Context, d dice) {
 	}
 }
 
-// noteDeletedReplicas polls for deleted replicas, because a [Directed] system does not call [Program].Deleted.
+// noteDeletedReplicas records the replicas that have disappeared from running machines. It has to poll, because a
+// [Directed] system does not report deletions through the callback [Program].Deleted.
 func (r *run) noteDeletedReplicas() {
 	for at := range r.states {
 		if r.machine(at.id).up && !r.system.Holds(at.id, at.group) {

@@ -11,12 +11,14 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Directed is a [System] with a directory group, which places and repairs the other groups by itself. Commands and
-// clients know a group by its name, while its members use a group ID that the system has chosen. The state of a group
-// is a [Ledger]. Its members pass each new item to the state machine of the [Program], as a decimal number. All
-// methods are called concurrently.
+// Directed is a [System] under test that has a directory group, and so places and repairs its other groups by itself.
+// Operators and clients address a group by name, while its members use a group ID that the system chooses.
 //
-// Found is called to bootstrap the directory group whenever there is none.
+// Each group stores a list of numbers in a [Ledger]. Its members also pass each new number, in decimal, to the state
+// machine that the test's [Program] supplies.
+//
+// The test calls System.Found to bootstrap the directory group whenever there is none. All methods must be safe for
+// concurrent use.
 type Directed interface {
 	System
 	// Append adds an item to the named group, and returns all items. If key is true, it uses an idempotency key, and
@@ -24,26 +26,28 @@ type Directed interface {
 	Append(ctx context.Context, via raft.PeerID, name raft.GroupID, item int, key bool) ([]int, error)
 	// Items returns the items of the named group.
 	Items(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) ([]int, error)
-	// Tail is a linearizable [Ledger.Tail].
+	// Tail returns the end of the named group's event feed, using a linearizable read; see [Ledger.Tail].
 	Tail(ctx context.Context, via raft.PeerID, name raft.GroupID) (Tail, error)
-	// Follow follows the ledger's feed.
+	// Follow streams the named group's events from a cursor onwards, limited to the keys with the given prefix.
 	Follow(ctx context.Context, via raft.PeerID, name raft.GroupID, prefix string,
 		after typed.Cursor) iter.Seq2[typed.Batch[Event], error]
 	// Names returns the names that the directory group lists, sorted.
 	Names(ctx context.Context, via raft.PeerID) ([]raft.GroupID, error)
 	// Backup returns a backup of the named group, for a [Restore] command.
 	Backup(ctx context.Context, via raft.PeerID, name raft.GroupID) ([]byte, error)
-	// Release ends the hold on the named group, if there is one.
+	// Release starts the alarms and event deliveries of a group that was restored with them suspended. It has no effect
+	// on other groups.
 	Release(ctx context.Context, via raft.PeerID, name raft.GroupID) error
 	// Ready returns the answer of a machine's readiness probe.
 	Ready(raft.PeerID) bool
 	// Crashing returns the machines that the health verdict reports as being in a crash loop.
 	Crashing(via raft.PeerID) []raft.PeerID
-	// Keepers returns the machines that the health verdict names for keeping replicas of deleted groups.
+	// Keepers returns the machines that still store replicas of deleted groups, according to the cluster's health
+	// report.
 	Keepers(via raft.PeerID) []raft.PeerID
 
-	// Recover forces a recovery on the halted survivors, without any other machine, as the runbook says. It returns
-	// the IDs of the groups that it has recovered.
+	// Recover follows the runbook for a lost majority: it forces a recovery on the given stopped machines, and excludes
+	// all other machines. It returns the IDs of the recovered groups.
 	Recover(survivors []raft.PeerID) ([]raft.GroupID, error)
 	// WipeDirectory deletes a halted machine's replica of the directory group.
 	WipeDirectory(raft.PeerID)
@@ -57,7 +61,7 @@ type Directed interface {
 // ErrNoGroup is wrapped by the error with which a [Directed] system says that a name has no group.
 var ErrNoGroup = errors.New("no such group")
 
-// DeadAfter is how long a [Directed] system waits before it replaces a voter.
+// DeadAfter is how long a machine must be unreachable before a [Directed] system replaces the voters on it.
 const DeadAfter = 15 * time.Second
 
 // foundDirectory bootstraps the directory group, and waits until it has all its voters.

@@ -11,13 +11,14 @@ import (
 // The operations in this file follow the runbook after a disaster in a [Directed] system, while the clients keep
 // running.
 
-// lastCopiesAreKept requires that machines which a forced recovery has excluded keep their data if they start again.
-// They may have the only copies of acknowledged writes, so only an operator may wipe them. check_kept.go requires the
-// same of retired machines that have missed a deletion.
+// lastCopiesAreKept names the check that a machine keeps its data if it restarts after a forced recovery has excluded
+// it. The machine may have the only copy of acknowledged writes, so only an operator may wipe it. check_kept.go applies
+// the same check to retired machines that were unreachable while their group was deleted.
 const lastCopiesAreKept = "the last copies are kept"
 
-// loseMajority destroys most or all voters of a group. A survivor may have missed writes, or even
-// its own replacement. The machines may turn out not to be lost after all.
+// loseMajority takes down most or all voters of a group, and then recovers or replaces the group. The surviving voter
+// may be out of date: it may lack writes, or not know that it was removed from the group. Sometimes the lost machines
+// come back afterwards.
 func (r *run) loseMajority(d dice) bool {
 	if !r.settle() || len(r.live()) == 0 {
 		return false
@@ -70,7 +71,7 @@ func (r *run) loseMajority(d dice) bool {
 	return true
 }
 
-// lastStates returns the items that groups have acknowledged by now.
+// lastStates returns, for each group, the list of written items that it has acknowledged to clients so far.
 func (r *run) lastStates(groups []*group) map[*group][]int {
 	states, now := map[*group][]int{}, r.now()
 	for _, g := range groups {
@@ -92,11 +93,12 @@ func (r *run) allowDataLoss(groups []*group) (end func()) {
 	}
 }
 
-// recoverSurvivors forces a recovery on all remaining machines, and returns the groups in hit that it has recovered.
+// recoverSurvivors forces a recovery on all remaining machines. It returns those of the given groups that were
+// recovered.
 func (r *run) recoverSurvivors(hit []*group) []*group {
 	survivors := filter(r.machines, (*machine).exists)
-	// A machine that has begun to copy a group may have the longest log, although its program is too old to run the
-	// group.
+	// Find the machines whose application is too old to run one of their groups, and upgrade them after the recovery.
+	// The recovery may choose such a machine, because one that was just joining the group can have the longest log.
 	outdated := filter(survivors, func(m *machine) bool {
 		return slices.ContainsFunc(hit, func(g *group) bool {
 			return g.conf.Version > m.Version && (g.lists(m.ID) || r.system.Holds(m.ID, g.name))
@@ -118,8 +120,8 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 	return filter(hit, func(g *group) bool { return slices.Contains(recovered, g.name) })
 }
 
-// discardPassedOver removes the replicas that a recovery has left out, although their machines have
-// survived.
+// discardPassedOver deletes the replicas on running machines that a forced recovery has excluded from their group's new
+// configuration.
 func (r *run) discardPassedOver(recovered []*group) {
 	r.observe()
 	for _, g := range recovered {
@@ -133,7 +135,9 @@ func (r *run) discardPassedOver(recovered []*group) {
 			h, holds := m.holdings[g]
 			_, member := latest.Peer(m.ID)
 			if r.Excuse(checkers.OtherSide, holds && !member && h.conf.Recovery != latest.Recovery) {
-				delete(r.states, replica{m.ID, g.name}) // the operator deletes this replica, so don't blame the system
+				// Stop tracking the replica, so that the checks don't mistake the operator's deletion for one by the
+				// system.
+				delete(r.states, replica{m.ID, g.name})
 				_ = r.execute(r.begin(Command{Verb: Discard, From: m.ID, Replica: g.name}), 0)
 			}
 		}
@@ -150,10 +154,12 @@ func (r *run) retireGone() {
 // drainAside starts a drain or a retirement in the background.
 func (r *run) drainAside(v Verb, m *machine) {
 	c := r.begin(Command{Verb: v, From: m.ID})
-	r.spawn(func() { _ = r.execute(c, 0) }) // execute checks the result
+	// The error can be ignored, because r.execute itself checks the command's result.
+	r.spawn(func() { _ = r.execute(c, 0) })
 }
 
-// replaceLostGroup deletes a group without a survivor, and restores it if there is a backup.
+// replaceLostGroup deletes a group that has lost all its voters. It then restores the group from a backup, or creates
+// it empty if there is none.
 func (r *run) replaceLostGroup(g *group, d dice) {
 	if !r.retryCommand(Command{Verb: Delete, Group: g.alias}, 5, d) {
 		r.failf(everythingEnds, "%s has lost all its voters, and can't be deleted", g.name)
@@ -167,10 +173,13 @@ func (r *run) replaceLostGroup(g *group, d dice) {
 	r.retryCommand(c, 1, d)
 }
 
-// returnGivenUp restarts the machines that were believed lost, checks lastCopiesAreKept, and stops them again.
+// returnGivenUp restarts the machines that a forced recovery has excluded, and later stops them again. It checks that
+// they keep the replicas that hold the only copies of acknowledged writes.
 func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
 	now := r.lastStates(recovered)
-	r.Excuse(checkers.OldMajority, true) // the old majority may serve those groups meanwhile
+	// While the excluded machines run, they may form their old majority and serve requests. Tell the checkers that this
+	// is expected.
+	r.Excuse(checkers.OldMajority, true)
 	defer r.allowDataLoss(recovered)()
 	for _, m := range lost {
 		r.boot(m)
@@ -188,8 +197,9 @@ func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*gro
 	}
 }
 
-// loseDirectory wipes the directory group on all machines, which keep their other groups, and bootstraps a new one.
-// Before the operator adopts the existing groups, applications try to create the tenants that they expect.
+// loseDirectory wipes the directory group on all machines, but keeps their other groups. It then bootstraps a new
+// directory group. Clients try to create groups under the existing names before the operator has registered the
+// existing groups again.
 func (r *run) loseDirectory(d dice) bool {
 	if !r.settle() {
 		return false

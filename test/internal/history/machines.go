@@ -21,7 +21,6 @@ func (r *run) upgrading() bool {
 	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.upgraded })
 }
 
-// add boots a new machine.
 func (r *run) add(zone string, d dice) {
 	m := &machine{Machine: Machine{ID: raft.PeerID(fmt.Sprint("m", len(r.machines)+1)), Zone: zone,
 		Addr: r.address(d), Version: oldVersion}}
@@ -32,7 +31,8 @@ func (r *run) add(zone string, d dice) {
 	r.boot(m)
 }
 
-// address returns an address that no machine has. In an unattended system, another machine may have had it before.
+// address returns an address that no machine currently uses. If an autopilot runs the system (Traits.Unattended), it
+// may return an address that another machine has given up.
 func (r *run) address(d dice) string {
 	if d.oneIn(2) && r.Unattended && len(r.vacated) > 0 {
 		addr := r.vacated[0]
@@ -64,7 +64,8 @@ func (r *run) boot(m *machine) {
 	var err error
 	r.unlocked(func() { err = r.system.Boot(m.Machine) })
 	r.checkRuns(m, err)
-	if r.Directed && r.directory != nil && !m.gone { // read at once, while the machine may not know what it has missed
+	// Read through the machine right after it boots, while it may not yet know what changed during its downtime.
+	if r.Directed && r.directory != nil && !m.gone {
 		r.askAll(pick(r.choices, []kind{read, staleRead}), []*machine{m}, names...)
 	}
 }

@@ -7,12 +7,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The operations in this file inject faults into a [Directed] system at moments that random timing would rarely hit.
+// The test operations in this file inject faults at moments that random timing would rarely hit, such as in the middle
+// of a replica move. They need a [Directed] system.
 
 // change is a committed change of a group's members.
 type change struct {
-	group  *group
-	voters bool // true if the entry has completed a change of the voters
+	group *group
+	// voters is true if the set of voters has changed, and the new configuration is no longer joint.
+	voters bool
 }
 
 // strikeMove makes replicas move, and injects a fault at the moment when a group commits a step of a move.
@@ -49,8 +51,8 @@ func (r *run) strikeMove(d dice) bool {
 	}
 }
 
-// comeBack halts a voter until it is replaced. It then drains the successor, and restarts the voter with its old
-// replica.
+// comeBack stops machine m until another machine has replaced it as a voter of g. It then drains the replacement, and
+// restarts m, which still has its old replica.
 func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	before := g.conf.Voters
 	r.halt(m, false)
@@ -117,7 +119,8 @@ func (r *run) strandMajority(d dice) bool {
 	for len(filter(r.machines, (*machine).serves)) < r.Voters+2 {
 		r.add(pick(d, zones), d)
 	}
-	r.pause(DeadAfter + verdictDelay) // so that the new machines get replicas
+	// Give the system time to move replicas to the new machines.
+	r.pause(DeadAfter + verdictDelay)
 	r.observe()
 	for _, g := range r.live() {
 		for _, spared := range g.conf.Voters {
@@ -162,7 +165,8 @@ func (r *run) failReplica(d dice) bool {
 	return failed
 }
 
-// pauseRepair pauses repair and balancing, until the next time that the system has to settle.
+// pauseRepair pauses automatic repair and balancing. The test resumes them the next time that it ends all faults and
+// waits for the system to recover.
 func (r *run) pauseRepair(d dice) bool {
 	r.paused = true
 	return r.retryCommand(Command{Verb: Pause}, 1, d)
@@ -176,7 +180,8 @@ func (r *run) leaderOf(g *group) *machine {
 	return nil
 }
 
-// noteChange sends a committed membership change to strikeMove, if that is waiting for one.
+// noteChange publishes a committed membership change on r.changes, so that strikeMove can inject a fault at that
+// moment. The change is dropped if nobody is receiving.
 func (r *run) noteChange(g *group, before *raft.Configuration) {
 	same := func(a, b raft.Peer) bool { return a.ID == b.ID }
 	voters := !g.conf.Joint() &&

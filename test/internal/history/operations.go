@@ -9,10 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// operation is one thing that happens to a deployment. play reports whether it was possible.
+// operation is one kind of step in a test run, such as a fault or an operator's action. Its play function performs the
+// step, and returns false if the current state does not allow it.
 type operation struct {
 	name string
-	// These are the weights with which the operation is drawn for each kind of system.
+	// These weights set how often the operation is chosen for each kind of system: one that an operator manages
+	// (attended), one that an autopilot manages (unattended), and one with a directory group (directed).
 	attended, unattended, directed int
 	play                           func(*run, dice) bool
 }
@@ -64,12 +66,15 @@ var operations = []operation{
 
 const (
 	operationsPerHistory = 20
-	kindsPerHistory      = 4 // for a Directed system; each kind is played twice
-	maxMachines          = 7 // at a time
-	maxGroups            = 4
+	// kindsPerHistory is how many kinds of operations one test run draws for a [Directed] system. Each is performed
+	// twice.
+	kindsPerHistory = 4
+	// maxMachines is the maximum number of machines that exist at the same time.
+	maxMachines = 7
+	maxGroups   = 4
 )
 
-// Operations returns the names of the operations that a system with these traits can meet.
+// Operations returns the names of the test operations that can be chosen for a system with these traits.
 func Operations(t Traits) (names []string) {
 	for _, o := range operations {
 		if o.weight(t) > 0 {
@@ -89,12 +94,14 @@ func (o operation) weight(t Traits) int {
 	return o.attended
 }
 
-// draw returns the random operations of a history. Each history leaves some kinds out, so that the other kinds
-// interact more often.
+// draw chooses the random sequence of operations for one test run. Each run omits some kinds of operations, so that the
+// remaining kinds interact more often.
 func draw(d dice, t Traits) (list []operation) {
 	urn := []operation{operations[0]}
 	for _, o := range operations {
-		if o.attended > 0 && !d.oneIn(4) { // skip the kinds that only a Directed system has, without using d
+		// Omit each kind of operation with probability 1/4. Kinds with o.attended == 0 apply only to Directed systems,
+		// and are skipped without consuming a random number.
+		if o.attended > 0 && !d.oneIn(4) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight(t))...)
 		}
 	}
@@ -104,8 +111,9 @@ func draw(d dice, t Traits) (list []operation) {
 	return list
 }
 
-// drawFew is like draw for a [Directed] system, which has so many kinds of operations that a history uses only a few.
-// Consecutive seeds cycle through the kinds for their first choice, so that every kind is played regularly.
+// drawFew chooses the random sequence of operations for one test run of a [Directed] system. There are so many kinds of
+// operations that a run uses only a few. One kind is selected by the seed modulo the number of kinds, so that
+// consecutive seeds cover them all.
 func drawFew(seed uint64, d dice, only []string) (list []operation) {
 	var urn []operation
 	for _, o := range operations {
@@ -144,7 +152,8 @@ func (r *run) replaceMachine(d dice) bool {
 		}
 		return true
 	}
-	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0) // execute checks the result
+	// The error can be ignored, because r.execute itself checks the command's result.
+	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0)
 	if old.drained && d.oneIn(2) {
 		r.decommission(old, true)
 	}
@@ -236,7 +245,8 @@ func (r *run) loseZone(d dice) bool {
 }
 
 func (r *run) loseDisk(d dice) bool {
-	// To an autopilot, a removed machine with an empty disk is a new one.
+	// Don't wipe a machine that the operator has removed from an autopilot's group. The autopilot would take it for a
+	// new machine.
 	m := pick(d, filter(r.machines,
 		func(m *machine) bool { return m.up && !(r.Unattended && m.closed) }))
 	if m == nil || !r.awaitSafeToLose(m) {
@@ -248,8 +258,8 @@ func (r *run) loseDisk(d dice) bool {
 	return true
 }
 
-// readdress restarts machines at other addresses. Autopilots can handle any number of moves at once. Other systems
-// move only one machine, because a rebalance needs a leader.
+// readdress restarts machines with new addresses. With an autopilot, any number of machines may change at once.
+// Otherwise only one does, because each group needs a leader to commit the new address.
 func (r *run) readdress(d dice) bool {
 	movers := filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up })
 	if len(movers) == 0 {
@@ -300,7 +310,7 @@ func (r *run) install(m *machine, version uint32) {
 	r.boot(m)
 }
 
-// switchOff permanently stops a machine whose drain has succeeded, which must be safe.
+// switchOff permanently stops a machine that was drained successfully. The system promises that this harms no group.
 func (r *run) switchOff(d dice) bool {
 	m := pick(d, filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }))
 	if m != nil {
@@ -309,8 +319,8 @@ func (r *run) switchOff(d dice) bool {
 	return m != nil
 }
 
-// create bootstraps a group, if possible under the name of a deleted group. No fault happens until all initial voters
-// count toward the quorum.
+// create bootstraps a group, and reuses the name of a deleted group if it can. It waits until the bootstrap is complete
+// on all initial voters, so that no fault is injected before.
 func (r *run) create(d dice) bool {
 	name := r.freeName()
 	founders := filter(r.machines,
@@ -320,8 +330,8 @@ func (r *run) create(d dice) bool {
 	}
 	d.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
 	founders = founders[:3]
-	// If one of these machines has ever deleted a replica of this name, repeat the group's deletion, so that this
-	// machine learns of the deletion.
+	// The name may have belonged to a deleted group. If one of the new initial voters once had a replica under this
+	// name, run the delete command again, to make sure that this machine knows that the old group is deleted.
 	if slices.ContainsFunc(founders, func(m *machine) bool { return r.left[replica{m.ID, name}] }) &&
 		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
 		return false

@@ -13,13 +13,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// state is a state machine that keeps its commands, and shows the checkers each configuration.
+// state is the state machine of each replica under test. It stores the applied commands, and passes each committed
+// configuration to the test's checks.
 type state struct {
 	fleet.State
 	replica
 	run     *run
 	started time.Time
-	of      *group // nil until the replica has applied a configuration
+	// of is the group that the replica belongs to. It is nil until the replica has applied a configuration.
+	of *group
 }
 
 // StateMachine implements [Program].
@@ -43,7 +45,7 @@ func (r *run) noteDeleted(at replica) {
 	r.left[at] = true
 }
 
-// plannedPanic is the value of a panic that the history has caused.
+// plannedPanic is the value of the panics that the test injects on purpose.
 const plannedPanic = "the history lets this member panic"
 
 // Apply implements [fsm.StateMachine].
@@ -92,7 +94,8 @@ func (s *state) OnConfiguration(c raft.Configuration) {
 	r.noteCommitted(g, c)
 }
 
-// groupOf returns the group of a member that has applied a configuration, or nil after a failure.
+// groupOf returns the test's record of the group that replica s belongs to. life is the random ID that the group got at
+// bootstrap. If the group should not exist, groupOf fails the test, and returns nil.
 func (r *run) groupOf(s *state, life uint64) *group {
 	if r.Directed {
 		return r.groupWithID(s.replica, life)
@@ -130,8 +133,8 @@ func summary(c raft.Configuration) string {
 	return fmt.Sprintf("version %d, %v", c.Version, c)
 }
 
-// keepWriting runs the clients of a system that is not [Directed]. They leave each group idle often enough for it to
-// become quiescent.
+// keepWriting writes to random groups until ctx ends, in systems without a directory group. It pauses often enough for
+// idle groups to stop their heartbeats.
 func (r *run) keepWriting(ctx context.Context, d dice) {
 	for ; ctx.Err() == nil; r.pause(d.upTo(2 * time.Second)) {
 		r.checkDeletionsLast()
@@ -144,12 +147,14 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 			n = r.leader(g)
 		}
 		if n != nil {
-			r.spawn(func() { _ = r.write(g, n) }) // write records the outcome
+			// The error can be ignored, because r.write records the outcome for the final checks.
+			r.spawn(func() { _ = r.write(g, n) })
 		}
 	}
 }
 
-// write applies a new command through a member, and notes the outcome.
+// write proposes a new command through member n. It records in g whether the command was committed or definitely
+// rejected.
 func (r *run) write(g *group, n *node.Node) (err error) {
 	g.writes++
 	text := fmt.Sprint(g.tag, g.writes)

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Result is what happened in a history.
+// Result is the outcome of one randomized test run.
 type Result struct {
 	// Lines logs the operations, the results of commands and the membership changes, with their times.
 	Lines []string
@@ -26,11 +26,12 @@ type Result struct {
 // Failure is a violation that a checker has found.
 type Failure struct{ Checker, Text string }
 
-// verdictDelay is how long the health verdict may be wrong after a fault or a recovery. According to
-// docs/ASSUMPTIONS.md, that is 9 election timeouts and some round trips.
+// verdictDelay is how long the system's health report may lag behind a fault or a recovery. docs/ASSUMPTIONS.md bounds
+// the lag at 9 election timeouts plus some round trips.
 const verdictDelay = 10 * time.Second
 
-// run is one history in progress. Every goroutine holds mu, except while it waits.
+// run is the state of one randomized test run. Each of its goroutines holds mu at all times, except while it sleeps or
+// blocks.
 type run struct {
 	mu sync.Mutex
 	Result
@@ -38,50 +39,55 @@ type run struct {
 	system System
 	began  time.Time
 
-	// The fields from here to effects are used only for a [Directed] system.
+	// directed is the system under test, if it implements [Directed]. The following fields, up to run.effects, are used
+	// only in that case.
 	directed  Directed
 	directory *group
-	// byID has all groups by group ID, including those that have no name yet, or never get one.
+	// byID maps group IDs to groups. It includes the groups that the test has not matched to a client-visible name.
 	byID  map[raft.GroupID]*group
 	judge judge
-	// latest is the last time that now has returned.
+	// latest is the most recent result of run.now, which uses it to return strictly increasing times.
 	latest time.Duration
 	// choices makes the clients' random choices.
 	choices dice
-	// arrived has the group in which each item was applied.
+	// arrived maps each number that a client has written to the group that applied the write.
 	arrived map[int]*group
-	// commandsToRetry are the commands for names that have failed, and must be repeated.
+	// commandsToRetry holds the create, delete and restore commands that have failed, and must be repeated.
 	commandsToRetry []Command
 	backups         []*call
 	// moved is the time of the last membership change of any group.
 	moved time.Time
-	// changes passes committed membership changes to strikeMove.
+	// changes carries committed membership changes, so that run.strikeMove can inject a fault right after one.
 	changes chan change
 	// target and victim are the group and the voter that faults currently focus on; see pickTarget.
 	target *group
 	victim *machine
-	// settling is true during settle, when the groups need not be spread over the zones.
+	// settling is true while the test waits for repairs in the middle of a run; see run.settle. The checks then don't
+	// require voters to be spread over the zones.
 	settling bool
 	// paused is true if repair may be paused.
 	paused bool
 	// failing is the replica that will panic at its next command.
 	failing  replica
 	panicked map[replica]bool
-	// broken is the group whose members all panic when they apply the item poison, or nil.
+	// broken is the group whose members are all made to panic, or nil. They panic when they apply the write of the
+	// number in run.poison.
 	broken *group
 	poison int
-	// hangs makes those members hang before they panic, until they are stopped or the group is no longer broken.
+	// hangs makes the members of the group run.broken block in Apply before they panic. They block until their machine
+	// stops, or run.broken is cleared.
 	hangs bool
 
 	receiver dice
-	// delivered and rings have the IDs of the events that were delivered, and of the alarm events that were seen.
+	// delivered holds the IDs of the events that the receiver has accepted. rings holds the IDs of the events from
+	// fired alarms that the test has seen.
 	delivered, rings map[uint64]bool
 	effects          effects
 
 	machines []*machine
 	groups   []*group // including deleted groups
 	states   map[replica]*state
-	// left has the replicas that the system has ever deleted.
+	// left is the set of replicas that the system has deleted at any time in this run.
 	left map[replica]bool
 	// addresses is the number of addresses that were assigned.
 	addresses int
@@ -92,9 +98,13 @@ type run struct {
 
 	commands   []*command // the commands in progress
 	background sync.WaitGroup
-	// operated is when the last operation began. disturbed is when a machine's state last changed. harmed is when the
-	// loss of a machine or a disk was last allowed. busyUntil is when the last delayed request of the finished commands
-	// arrives.
+	// operated is when the last test operation began.
+	//
+	// disturbed is when a machine last started, stopped, or lost or regained its network.
+	//
+	// harmed is when the test last decided that it could safely destroy a machine or a disk.
+	//
+	// busyUntil is the latest time at which a delayed request of a finished operator command can still arrive.
 	operated, disturbed, harmed, busyUntil time.Time
 }
 
@@ -111,7 +121,8 @@ type machine struct {
 	wiped bool
 	// changed is when the machine last booted, halted, was cut off or was reconnected.
 	changed time.Time
-	// restarts counts the halts since the machine last ran undisturbed for long enough to count as steady.
+	// restarts counts how often the machine was stopped recently. It is reset once the machine has run without faults
+	// for DeadAfter plus verdictDelay.
 	restarts int
 
 	frozenUntil time.Time
@@ -119,12 +130,12 @@ type machine struct {
 	troubled bool
 	holdings map[*group]holding
 
-	// closed is true once a drain or a retirement was requested. retired is true once a retirement was requested.
-	// Neither depends on the command's outcome.
+	// closed is true once the operator has asked to drain the machine, temporarily or permanently. retired is true once
+	// a permanent drain was requested. Both are set even if the command fails.
 	closed, retired bool
 	// drained is true if a drain has succeeded, and no command that ends the drain has been given since.
 	drained bool
-	// retiredForSure is true once a retirement has succeeded.
+	// retiredForSure is true once a command to retire (permanently drain) the machine has succeeded.
 	retiredForSure bool
 	// reopenedUntil is the latest time at which a command that ends the machine's drain may take effect.
 	reopenedUntil time.Time
@@ -135,22 +146,27 @@ type machine struct {
 	mayRevert bool
 }
 
-// group is the real state of a group with one life ID. A group that is deleted and created again gets a new value.
+// group is the test's record of the true state of one Raft group. A group that is deleted and created again under the
+// same name gets a new record.
 type group struct {
 	name raft.GroupID
-	// alias is the name that commands and clients use. It differs from name only in a [Directed] system.
+	// alias is the name by which operators and clients address the group. It equals the Raft group ID, except in a
+	// [Directed] system, which chooses its own IDs.
 	alias raft.GroupID
-	// tag is the prefix of each of the group's commands.
+	// tag is prepended to every command written to this group, so that the commands of different groups can be told
+	// apart.
 	tag string
 	// conf is the newest committed configuration.
 	conf raft.Configuration
 
-	// doomed is true once a deletion of the group was requested. In a [Directed] system, doomed is also set after a
-	// bootstrap, a restore or a recovery, until a write shows that the group has a name.
+	// doomed is true if the group is allowed to disappear, normally because its deletion was requested. In a [Directed]
+	// system it is also true after a bootstrap, a restore or a recovery, until a client's write proves that a name
+	// leads to this group.
 	doomed bool
 	// deleted is true once the deletion has succeeded.
 	deleted bool
-	// missed is true if the group may have missed its deletion, because most voters were retired and unreachable.
+	// missed is true if the group may have kept running after its deletion, because most of its voters were on retired
+	// machines that could not be reached.
 	missed bool
 	// lateWrites are the writes that the group has acknowledged although they began after its deletion.
 	lateWrites []*call
@@ -159,13 +175,14 @@ type group struct {
 	acknowledged []string
 	// refused are the commands that had the outcome raft.NotAppended.
 	refused []string
-	// undecidedSince is the start of the operation during which an uncommitted configuration appeared, or zero; see
-	// noteUndecided.
+	// undecidedSince is the earliest time at which the group's uncommitted membership change can have been proposed. It
+	// is zero if no such change is known; see noteUndecided.
 	undecidedSince time.Time
 }
 
-// Play plays the history of a seed on the system that open returns. Call it in virtual time. For a [Directed] system,
-// the parameter only can restrict the operations to those with the given names.
+// Play runs a random sequence of faults and operator actions, determined by seed, against the system that open returns.
+// Call it under a virtual clock. For a [Directed] system, the optional last arguments restrict the run to the
+// operations with those names.
 func Play(seed uint64, open func(Program) System, only ...string) Result {
 	r := newRun(seed, open)
 	r.mu.Lock()
@@ -190,17 +207,22 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 			break
 		}
 		r.noteUndecided()
-		own := newDice(seed, 2+uint64(i)) // a separate stream, so that a skipped operation does not change the others
+		// Give each operation its own random stream, so that skipping one does not change the random choices of the
+		// others.
+		own := newDice(seed, 2+uint64(i))
 		if r.logf("-- %s", o.name); o.play(r, own) {
 			r.Counts[o.name]++
 		}
 		if len(r.commands) > 0 && !own.oneIn(3) {
-			r.pause(own.upTo(1500 * time.Millisecond)) // so that the next operation overlaps with the command
+			// Pause only briefly, so that the next operation starts while an operator's command is still running.
+			r.pause(own.upTo(1500 * time.Millisecond))
 			continue
 		}
 		r.pause(own.pause())
 		r.checkObstacleIsNamed()
-		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) { // otherwise groups would mostly have no quorum
+		// If several machines are down or links are faulty, end some faults half of the time. Otherwise faults would
+		// pile up, and the groups would rarely have a quorum.
+		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) {
 			r.bringBack(own)
 		}
 		r.retryFailedCommands(own)
@@ -326,7 +348,7 @@ func (g *group) lists(id raft.PeerID) bool {
 	return member
 }
 
-// member returns a machine's member of g. It returns nil if there is none, or if the member has another life ID.
+// member returns machine m's member of g, or nil. A member of a different group with the same name does not count.
 func (r *run) member(m *machine, g *group) *node.Node {
 	if g == r.directory {
 		return r.directed.Directory(m.ID)
@@ -359,7 +381,7 @@ func ids(machines []*machine) (list []raft.PeerID) {
 	return list
 }
 
-// dice draws the choices of a history.
+// dice is the seeded source of a test run's random choices.
 type dice struct{ *rand.Rand }
 
 func newDice(seed, stream uint64) dice { return dice{rand.New(rand.NewPCG(seed, stream))} }
@@ -370,14 +392,14 @@ func (d dice) upTo(limit time.Duration) time.Duration {
 	return time.Duration(d.Int64N(limit.Milliseconds())) * time.Millisecond
 }
 
-// pause returns a random time between two operations. It is short enough for them to overlap, or long enough for the
-// health verdict to settle, or long enough for an autopilot to declare a machine dead.
+// pause returns a random delay between two test operations. Short delays make the operations overlap. Longer ones let
+// the health report catch up, and the longest let an autopilot declare a machine dead.
 func (d dice) pause() time.Duration {
 	return pick(d, []time.Duration{0, d.upTo(time.Second), d.upTo(time.Second),
 		d.upTo(5 * time.Second), verdictDelay + d.upTo(3*time.Second), verdictDelay + d.upTo(20*time.Second)})
 }
 
-// pick returns one of a list, or zero if that is empty.
+// pick returns a random element of list, or the zero value if list is empty.
 func pick[T any](d dice, list []T) (chosen T) {
 	if n := d.Uint32(); len(list) > 0 {
 		return list[n%uint32(len(list))]

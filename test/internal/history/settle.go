@@ -9,7 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// quietTime is longer than a [Directed] system pauses between two moves.
+// quietTime is how long no replica must have moved before the test considers rebalancing finished. It exceeds the
+// system's longest pause between two moves.
 const quietTime = 2 * DeadAfter
 
 // settle ends the faults of a [Directed] system, waits for its groups to be repaired, and reports whether the history
@@ -29,9 +30,11 @@ func (r *run) resume() {
 	r.paused = false
 }
 
-// awaitMending retries the failed commands for names, and waits until all groups are healthy and no replica has moved
-// for the time given by quiet. The system must get there by itself. The operator retires the lost machines only if the
-// system can't tell their loss from a partition, or if a deletion or a restore waits for them.
+// awaitMending retries the failed create, delete and restore commands. It waits until all groups are healthy, and no
+// replica has moved for the given duration.
+//
+// The system must normally recover without help. The test, acting as the operator, retires lost machines in only two
+// cases: the system can't tell their loss from a partition, or they block a deletion or a restore.
 func (r *run) awaitMending(quiet time.Duration) {
 	mended := func() bool {
 		for _, c := range slices.Clone(r.commandsToRetry) {
@@ -73,8 +76,8 @@ func (r *run) likePartition(silent []*machine) bool {
 	return len(silent) > 1 && 2*len(silent) >= len(serving) || slices.ContainsFunc(zones, wholeZone)
 }
 
-// learnNames writes to each name whose group is not known, to find that group. It skips a name whose last answer was
-// "no such group".
+// learnNames finds out which Raft group is behind each group name that the test has not matched yet. It writes to the
+// name, and sees which group applies the write. It skips a name whose last answer was "no such group".
 func (r *run) learnNames() {
 	for _, name := range names {
 		record := r.judge.records[name]
@@ -85,8 +88,8 @@ func (r *run) learnNames() {
 	}
 }
 
-// directoryFlaw describes what is wrong with the directory group, or with a name whose group is not known. It returns
-// "" if nothing is.
+// directoryFlaw returns a description of a problem, or "" if there is none. It checks that the directory group has all
+// its voters, and that every group name either leads to a known group or was answered with "no such group".
 func (r *run) directoryFlaw() string {
 	g := r.directory
 	works := func(p raft.Peer) bool { return r.hasVote(g, &g.conf, p) }

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The operations in this file create, delete and restore the named groups of a [Directed] system. They overlap with
-// each other, and with any fault.
+// The test operations in this file create, delete and restore groups by name, in a system with a directory group
+// ([Directed]). They may run concurrently with each other, and with any injected fault.
 
 // someName usually returns the name of the group that the faults target, and sometimes a random name.
 func (r *run) someName(d dice) raft.GroupID {
@@ -83,7 +83,8 @@ func (r *run) backUp(name raft.GroupID, d dice) bool {
 	return err == nil
 }
 
-// restoreBackup restores a group in place, after its deletion, or under another name.
+// restoreBackup restores a random backup in one of three ways: over the existing group, after deleting the group, or
+// under a random name.
 func (r *run) restoreBackup(d dice) bool {
 	if len(r.backups) == 0 || d.oneIn(2) {
 		r.backUp(r.someName(d), d)
@@ -117,7 +118,8 @@ func (r *run) restoreBackup(d dice) bool {
 
 var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring}
 
-// beginByName records the start of a command for a name, and the effects that it may have from now on.
+// beginByName records the start of a command that creates, deletes or restores a named group. For a deletion or a
+// restore, it notes that the existing groups of that name may disappear from now on.
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
 	c.call.source = c.source
@@ -131,8 +133,9 @@ func (r *run) beginByName(c *command) {
 	}
 }
 
-// endByName records the end of a command for a name. It schedules a retry if the command has failed. Otherwise it
-// writes through every machine at once, to check that all of them see the command's effect.
+// endByName records the end of a command that creates, deletes or restores a named group. If the command has failed, it
+// schedules a retry. Otherwise it immediately writes to the group through every machine, to check that all of them see
+// the command's effect.
 func (r *run) endByName(c *command, err error) {
 	for _, g := range c.ends {
 		g.missed = g.missed || !g.deleted && r.mostAreRetired(g)
@@ -160,7 +163,8 @@ func (r *run) mostAreRetired(g *group) bool {
 		func(c raft.Configuration) bool { return 2*len(filter(c.Voters, away)) > len(c.Voters) })
 }
 
-// retryFailedCommands starts the commands again that have failed, as the manual says.
+// retryFailedCommands restarts the create, delete and restore commands that have failed, as the documentation tells
+// operators to do.
 func (r *run) retryFailedCommands(d dice) {
 	for _, c := range slices.Clone(r.commandsToRetry) {
 		r.startCommandAnywhere(c, d)
@@ -182,8 +186,8 @@ func (r *run) tendSoundTenant(d dice) bool {
 	return true
 }
 
-// breakTenant sends a command that panics or hangs on every replica. The operator goes on with
-// other work, and then deletes the tenant, or installs a corrected program.
+// breakTenant sends a group a command that makes every replica panic or hang. It checks that the rest of the cluster
+// can still be operated. Then it either deletes the group, or installs a fixed version of the application.
 func (r *run) breakTenant(d dice) bool {
 	if !r.settle() {
 		return false
