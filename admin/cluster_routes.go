@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// lookTime is the timeout for gathering a cluster view. It is longer than the wait for processes that don't answer.
+	// lookTime is the timeout for collecting the status of all processes in the cluster. It is long enough for the
+	// requests to unresponsive processes to time out first.
 	lookTime = 30 * time.Second
 	// pagingTime is how long a cached cluster view is reused for the later pages of a list.
 	pagingTime = 10 * time.Second
@@ -57,7 +58,8 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	}
 }
 
-// awaitDirectory makes a change fail early if the directory group has no quorum.
+// awaitDirectory returns an error if the directory group, which stores the cluster's catalog of groups, has no quorum.
+// Requests that change the cluster call it first, so that they fail early.
 func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -110,7 +112,8 @@ func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
 			g = adminjson.ClusterGroup{Name: g.Name, Group: g.Group, State: g.State, Leader: g.Leader,
 				Sleeping: g.Sleeping}
 		}
-		// A group that is being deleted may share its name with a new one. Keep both on one page.
+		// Let the page exceed its limit rather than separate two groups with the same name, because the next page
+		// starts after that name. A name occurs twice if it was reused while the old group is still being deleted.
 		switch out.Total++; {
 		case g.Name <= q.after:
 		case len(out.Groups) < q.limit || g.Name == out.Groups[len(out.Groups)-1].Name:
@@ -213,7 +216,7 @@ func (h *clusterHandler) reserve(ctx context.Context, r *http.Request) (any, err
 	return adminjson.Done{Done: true}, h.cluster.Reserve(ctx, names)
 }
 
-// adopt validates all named groups before it registers any of them in the directory group.
+// adopt adds existing groups to the cluster's catalog. It validates all groups in the request before it adds any.
 func (h *clusterHandler) adopt(ctx context.Context, r *http.Request) (any, error) {
 	if len(r.Form["group"]) == 0 {
 		return nil, badRequest(errors.New("name the groups with group=ID"))
