@@ -62,7 +62,8 @@ deletes no good one, and neither does a backup of a group that was bootstrapped 
 	return t.limited(c)
 }
 
-// downloadAny writes a backup of the group, the cluster or the Hosts that the addresses lead to.
+// downloadAny downloads a backup to w. Depending on what runs at the server addresses, the backup contains one group, a
+// whole cluster, or the groups of a set of node.Host processes.
 func (t *tool) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) error {
 	var received meter
 	stop := t.showProgress(ctx, received.line("received"))
@@ -108,7 +109,8 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if err != nil {
 		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
 	}
-	// VerifyExport may ignore a write error that comes with the last bytes. out remembers the error for Flush.
+	// Write through a bufio.Writer, whose Flush returns any earlier write error. VerifyExport alone may miss an error
+	// from writing the last bytes.
 	out := bufio.NewWriter(w)
 	err = store.VerifyExport(io.TeeReader(named, out))
 	if err := out.Flush(); err != nil {
@@ -151,7 +153,8 @@ type backupInput struct {
 	archive            *backupfile.Archive // set for an archive of many groups
 	source             io.Closer
 	name               string
-	file               os.FileInfo // nil for a stream that can't be reopened
+	// file describes the backup's file or directory. It is nil if the backup can't be read twice, as with a pipe.
+	file os.FileInfo
 }
 
 // Close implements io.Closer.
@@ -174,7 +177,8 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 		return nil, failed(errors.New("the standard input is a terminal"), "redirect it, or name a file")
 	}
 	b := &backupInput{name: name}
-	// On some systems, /dev/stdin and /dev/fd/N keep their offset when they are opened again.
+	// Treat /dev/stdin and /dev/fd/N as readable only once, because on some systems reopening them does not rewind
+	// them.
 	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
 	info, err := f.Stat()
 	isDir := err == nil && info.IsDir()
@@ -213,8 +217,8 @@ func (b *backupInput) reopen(ctx context.Context) (*backupInput, error) {
 	return again, err
 }
 
-// interruptible returns a reader of what source writes. It fails when ctx ends, even if source
-// waits for a stalled pipe.
+// interruptible runs the function source in a goroutine, and returns a reader of its output. Reads fail as soon as ctx
+// ends, even if the function is blocked on a stalled pipe.
 func interruptible(ctx context.Context, source func(io.Writer) error) io.ReadCloser {
 	r, w := io.Pipe()
 	stop := context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })

@@ -10,18 +10,20 @@ import (
 	"time"
 )
 
-// keptBackup is a file that backup --keep has written. The file's name has all facts that rotation needs, so a
-// directory still works after it has been copied.
+// keptBackup describes a file that "raftctl backup --keep" has written. All fields are encoded in the file's name, so
+// that rotation still works after the files are copied elsewhere.
 type keptBackup struct {
 	// taken is when the backup began, in a format that sorts by time.
 	taken string
-	// life is the life ID of the group, or of a cluster's directory group, as 16 hexadecimal digits.
+	// life is the random ID that the group got at its bootstrap, as 16 hexadecimal digits. A backup of a cluster uses
+	// the ID of the group that stores the cluster's catalog.
 	life string
 	// flaw is incompleteSuffix or unverifiedSuffix. It is empty for a good backup.
 	flaw string
 }
 
-// unverifiedSuffix marks a backup whose checksums are right, but which the program of --verify-with has not accepted.
+// unverifiedSuffix ends the file name of a backup that has valid checksums, but has not passed the test restore
+// requested with --verify-with.
 const unverifiedSuffix = ".unverified"
 
 var keptName = regexp.MustCompile(`^(\d{8}T\d{6}Z)-([0-9a-f]{16})\.backup(|\.incomplete|\.unverified)$`)
@@ -43,14 +45,15 @@ func listKept(dir string) (all []keptBackup, err error) {
 	return all, err
 }
 
-// superseded returns the backups that may be deleted now that added is stored. The list all is sorted oldest first.
+// superseded returns the old backups that may be deleted after a backup was added. The input is sorted oldest first.
 //
-// A backup supersedes only backups with the same life ID. A group that has lost all its disks and was bootstrapped
-// again has another ID, so backups of its empty state never displace the backups that the operator needs. A flawed
-// backup supersedes only backups with the same flaw. The added backup always stays, even if the clock has gone back.
+// A backup replaces only backups with the same life ID, the random ID that a group gets at its bootstrap. So if a group
+// loses all disks and is bootstrapped again, backups of its empty state never displace those of the lost data. An
+// incomplete or unverified backup replaces only backups with the same flaw. The added backup is never deleted, even if
+// the clock was set back.
 func superseded(all []keptBackup, added keptBackup, keep int) (old []keptBackup) {
-	// Backups that are dated after the added backup were taken before the clock went back. They count as the oldest,
-	// or they would stay until their date, and each new backup would delete its predecessor.
+	// If the clock was set back, some existing backups are dated after the new one. Treat them as the oldest. Otherwise
+	// they would use up the --keep quota, and the backups that are really the newest would be deleted.
 	later := slices.Index(all, added) + 1
 	good := 1
 	for _, k := range slices.Backward(slices.Concat(all[later:], all[:later])) {
@@ -79,7 +82,8 @@ func rotate(dir string, added keptBackup, keep int) ([]keptBackup, error) {
 	return listKept(dir)
 }
 
-// describeKept lists backups with their sizes, because an image without a shell has no other way to list them.
+// describeKept formats a list of the backups and their sizes. raftctl prints it because a container without a shell
+// offers no other way to list the files.
 func describeKept(dir string, all []keptBackup) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s has these backups, oldest first:", dir)

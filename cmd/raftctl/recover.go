@@ -113,8 +113,8 @@ func (t *tool) finishRecovery(r *recovery) error {
 	return t.print(r, r.String())
 }
 
-// refuseIfLed fails if a running member knows a leader of the group in d. It succeeds if no member answers, because the
-// members should be stopped.
+// refuseIfLed returns an error if the group stored in data directory d still has a leader, according to any running
+// member. It returns nil if no member answers, because members should be stopped for a recovery.
 func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
 	if c.connect() != nil {
 		return nil
@@ -140,19 +140,20 @@ type recovery struct {
 	Members     string       `json:"members"` // the configuration after the recovery
 	Lost        []string     `json:"lost"`    // the members that must never start again with their data
 	Directories []*directory `json:"directories"`
-	// Witness is the witness whose entries are appended to the survivor's log, if any.
+	// Witness is the ID of the witness, if any, whose newer entries are appended to the log of the recovered member.
 	Witness raft.PeerID `json:"witness,omitempty"`
 
 	survivor *directory
 	voters   []raft.Peer
-	intact   bool // a majority has its data
-	witness  *directory
-	// unusedLogs explains, for each witness that is ahead of the survivor, why its log can't be used.
+	// intact is set if a majority of the voters still have their data, so that no recovery is needed.
+	intact  bool
+	witness *directory
+	// unusedLogs has a message for each witness whose newer entries can't be used in the recovery, with the reason.
 	unusedLogs []string
 }
 
-// decide chooses the survivor and the new voters. It fails if a majority still has its data, or if no data directory is
-// usable.
+// decide chooses the new voters and the survivor, the member from whose data the group continues. It fails if no data
+// directory is usable, or if recovery is unnecessary because a majority of the voters still have their data.
 func (r *recovery) decide(voters []raft.Peer) error {
 	if err := r.checkSameGroup(); err != nil {
 		return err
@@ -177,7 +178,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	before := &r.survivor.report.Configuration
 	newest := before
 	if r.chooseWitness(); r.witness != nil {
-		// The survivor may have missed a change of the voters, even its own removal.
+		// Use the witness's configuration, because its log is newer. The member being recovered may have missed a
+		// membership change, even its own removal.
 		newest = &r.witness.report.Configuration
 	}
 	if here := r.majorityOf(newest); here != "" {
@@ -226,13 +228,14 @@ func (d *directory) usable() bool {
 	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0 && !d.Witness
 }
 
-// counts reports false only if the member is a voter in c, and c does not count votes from this data directory's
-// incarnation.
+// counts reports whether configuration c accepts votes from this data directory, which it does not if the voter's disk
+// was replaced. It returns true for a member that is not a voter in c.
 func (d *directory) counts(c *raft.Configuration) bool {
 	return !c.IsVoter(d.ID) || c.Counts(d.ID, d.report.HardState.Incarnation)
 }
 
-// givenUp reports whether the member has stopped because the group was recovered without it.
+// givenUp reports whether the member has stopped permanently, because an earlier recovery from a lost quorum excluded
+// it.
 func (d *directory) givenUp() bool {
 	return d.report.HardState.Incarnation == message.GivenUpIncarnation
 }
@@ -266,7 +269,8 @@ func (r *recovery) checkSameGroup() error {
 	return nil
 }
 
-// ofOtherLife reports whether two logs have different life IDs or origins, so that their lengths are not comparable.
+// ofOtherLife reports whether two data directories belong to different groups that only share a name, as after a second
+// bootstrap or an import. The logs of such groups can't be compared.
 func (d *directory) ofOtherLife(than *directory) bool {
 	a, b := &d.report.Configuration, &than.report.Configuration
 	differ := func(x, y uint64) bool { return x != 0 && y != 0 && x != y }
@@ -274,15 +278,16 @@ func (d *directory) ofOtherLife(than *directory) bool {
 		(differ(a.Life, b.Life) || differ(uint64(a.Origin), uint64(b.Origin)))
 }
 
-// majorityOf returns the voters with their data, if they can elect a leader; otherwise "".
+// majorityOf checks whether enough voters of c still have their data to elect a leader. If so, it returns their IDs,
+// separated by commas. Otherwise it returns "".
 func (r *recovery) majorityOf(c *raft.Configuration) string {
 	var here []string
 	has := func(voters []raft.Peer) bool {
 		n := 0
 		for _, d := range r.Directories {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
-			// Don't count a witness if there is a gap between the end of the survivor's log and the start of its own.
-			// It would be elected, but could bring no member up to date.
+			// Don't count a witness whose log starts beyond the end of the best full member's log. That witness would
+			// win the election, but lacks the entries in between, and so could not bring anyone up to date.
 			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
 			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++
@@ -298,7 +303,8 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 	return strings.Join(slices.Compact(here), ", ")
 }
 
-// strangersToSurvivor lists the remaining voters whose own configuration does not have the survivor as a voter.
+// strangersToSurvivor lists the voters that stay in the group, but whose stored configuration does not list the
+// recovered member (r.Survivor) as a voter.
 func (r *recovery) strangersToSurvivor() string {
 	var ids []string
 	for _, d := range r.Directories {
@@ -310,7 +316,8 @@ func (r *recovery) strangersToSurvivor() string {
 	return strings.Join(ids, ", ")
 }
 
-// comparison lists the data directories with their last entries, and marks the survivor's.
+// comparison formats one line per data directory, with its last entry. An asterisk marks the directory from which the
+// group is recovered.
 func (r *recovery) comparison() string {
 	var b strings.Builder
 	for _, d := range r.Directories {

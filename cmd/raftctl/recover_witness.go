@@ -14,8 +14,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// findRemovedWitnesses marks a data directory as a witness's if its own configuration no longer lists the member, but
-// another directory's configuration lists the member as a witness.
+// findRemovedWitnesses sets the Witness flag on the data directories of witnesses that were removed from the group.
+// Such a witness is missing from its own configuration, so it is looked up in those of the other directories.
 func (r *recovery) findRemovedWitnesses() {
 	for _, d := range r.Directories {
 		_, member := d.report.Configuration.Peer(d.ID)
@@ -24,12 +24,13 @@ func (r *recovery) findRemovedWitnesses() {
 	}
 }
 
-// aheadOfSurvivor reports whether d is a witness with entries that the survivor lacks.
+// aheadOfSurvivor reports whether d belongs to a witness whose log is newer than that of the member being recovered.
 func (r *recovery) aheadOfSurvivor(d *directory) bool {
 	return d.Witness && raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))
 }
 
-// chooseWitness chooses the witness with the longest log that continues the survivor's, if there is one.
+// chooseWitness looks for a witness with newer entries that can be appended to the log of the member being recovered.
+// Among several, it picks the witness with the newest log.
 func (r *recovery) chooseWitness() {
 	for _, d := range r.Directories {
 		if !r.aheadOfSurvivor(d) || r.witness != nil && !raft.LogID(r.witness.Last).Less(raft.LogID(d.Last)) {
