@@ -1,11 +1,11 @@
-// Package core is Raft for one member of one group, as a pure machine. Its inputs say what
-// happened, and one output says what to do. It has no clock, no goroutine and no randomness of its
-// own, and it does no I/O: so the simulator runs exactly what production runs.
+// Package core implements Raft for one member of one group, as a deterministic state machine. The caller passes in
+// events, and gets back an [Output] with the work to do. The package has no clock, goroutines, randomness or I/O of its
+// own, so the simulator runs exactly the code that production runs.
 //
-// The files named figure2_* are Figure 2 of the paper (Ongaro and Ousterhout, 2014), and those
-// named paper_* are the rest of the paper and of the thesis. Most other files are one extension
-// each, and begin with what it is for, what fails without it, and which of the paper's decisions it
-// changes. docs/internals/ARCHITECTURE.md explains the terms that are specific to this library.
+// The files named figure2_* implement Figure 2 of the paper (Ongaro and Ousterhout, 2014), and those named paper_*
+// implement the rest of the paper and of the thesis. Most other files each add one feature, called an extension. Such a
+// file begins by explaining its purpose, what fails without it, and which of the paper's rules it changes.
+// docs/internals/ARCHITECTURE.md explains the terms that are specific to this library.
 //
 // # Figure 2
 //

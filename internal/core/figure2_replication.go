@@ -16,7 +16,7 @@ import (
 // Heartbeats come last. The paper sends them as empty AppendEntries; here they are messages of
 // their own, so that they never wait behind entries or for a disk.
 
-// The leader appends a command.
+// The following functions append commands to the leader's log.
 
 // Propose submits commands for the log, in order. Each proposal is answered once in [Output.Placed], unless this
 // member stops. A follower forwards the commands to its leader.
@@ -72,7 +72,8 @@ func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
 	case c.role == Leader && c.stateless():
-		return raft.ErrTransferring // an interim leader transfers leadership soon; see interim_leader.go
+		// A leader without application state, such as a witness, transfers leadership soon; see interim_leader.go.
+		return raft.ErrTransferring
 	case bytes > c.o.MaxCommandBytes:
 		return raft.ErrTooLarge
 	case expect != 0 && expect != c.term():
@@ -126,8 +127,8 @@ type entryBatch struct {
 	kind raft.EntryKind // 0 means raft.EntryCommand
 }
 
-// addToBatch adds an admitted command to the batch. If the batch holds another kind of entry, it is appended to the
-// log first.
+// addToBatch adds an accepted command to the batch. A batch holds only one kind of entry, so a change of kind first
+// flushes the batch to the log.
 func (c *Core) addToBatch(r *entryBatch, data []byte, kind raft.EntryKind) {
 	if kind != r.kind {
 		c.appendBatch(r)
@@ -156,8 +157,8 @@ func (c *Core) appendBatch(r *entryBatch) {
 	r.data = r.data[:0]
 }
 
-// settlePending releases the pending bytes of commands that are durable and applied, so that new ones can be
-// accepted.
+// settlePending stops counting commands against Options.MaxPendingBytes once they are durable and applied, which makes
+// room for new commands.
 func (c *Core) settlePending() {
 	l := c.leading
 	if l == nil {
@@ -170,8 +171,8 @@ func (c *Core) settlePending() {
 		done++
 	}
 	l.pending = append(l.pending[:0], l.pending[done:]...)
-	// Retry the waiting batches even if no bytes were released, because they may have waited for a new group's first
-	// commit.
+	// Retry the queued commands from followers if space was freed. Also retry if nothing is pending, because they may
+	// have been waiting for a new group's first commit rather than for space.
 	if done > 0 || len(l.pending) == 0 {
 		c.takeWaiting()
 	}
@@ -187,7 +188,8 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 	if c.box.Commit() == c.tail.Last().Index {
 		c.leading.waitingSince = c.now
 	}
-	slab := make([]byte, 0, size) // one allocation for all frames
+	// Encode all entries into one buffer, to allocate only once.
+	slab := make([]byte, 0, size)
 	at := c.entryTime()
 	for _, d := range data {
 		e := raft.Entry{
@@ -202,7 +204,7 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 		uint64(len(slab)), uint64(size))
 }
 
-// The leader sends entries.
+// The following functions send the leader's entries to its followers.
 
 // replicate sends a follower as much as flow control allows (§5.3). It never waits for a timer while there is
 // something to send and the window has room.
@@ -252,7 +254,8 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 		return
 	}
 	if p.State == replicator.Probe && c.fillsMessage(entries) {
-		// The entries would leave no space for the envelope, which a probe must carry; see withholdsLife.
+		// Send the probe without entries. They would leave no room in the message for the group's ID, which the
+		// follower must see before it accepts this leader; see withholdsLife.
 		entries = nil
 	}
 	prev := raft.LogID{Index: p.Next - 1}
@@ -298,7 +301,9 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 		c.relayBatch(peer, entries)
 	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
 		if p.ProbeEmpty() {
-			c.sendEntries(p, nil) // send the probe now, so that the entries need not be read again
+			// An empty probe must precede the entries. Send it now, so that the entries just read from disk can follow
+			// instead of being read again.
+			c.sendEntries(p, nil)
 		}
 		if p.MaySend() && entries[0].Index == p.Next {
 			c.sendEntries(p, within(entries, p.BatchBytes()))
@@ -334,8 +339,8 @@ func (c *Core) FetchFailed(now time.Duration, f Fetch) bool {
 	return true
 }
 
-// within returns the longest prefix of entries that fits in maxBytes, but at least one entry. The window may have
-// shrunk while the entries were read.
+// within returns the longest prefix of entries that fits in maxBytes, but at least one entry. It is needed because the
+// flow-control window may shrink while entries are read from disk.
 func within(entries []raft.Entry, maxBytes int) []raft.Entry {
 	bytes := 0
 	for i := range entries {
@@ -347,7 +352,7 @@ func within(entries []raft.Entry, maxBytes int) []raft.Entry {
 	return entries
 }
 
-// A follower stores entries.
+// The following functions run on a follower, and store the leader's entries.
 
 // onAppendEntries handles entries from the leader (§5.3, Figure 2 "AppendEntries RPC").
 func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
@@ -361,7 +366,8 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	c.acceptLeader(from, true)
 	c.appendCommit = max(c.appendCommit, b.Commit)
 	if b.Prev.Index < c.tail.First()-1 {
-		// All compacted entries are committed, so they match the leader's (§5.4).
+		// The entry at b.Prev was compacted, so its term can't be checked. Acknowledge the committed entries instead,
+		// which always match the leader's (§5.4).
 		c.send(from, &message.AppendEntriesReply{
 			Match: min(c.box.Commit(), c.durableInTerm()), Prev: b.Prev.Index,
 		})
@@ -480,12 +486,12 @@ func (c *Core) learnCommit(i raft.Index) {
 	c.box.Learn(i)
 	if i := c.installing.Meta.Last.Index; c.installing.From != "" && i <= c.box.Commit() &&
 		!c.suppliesState(i) {
-		c.abortInstall() // replication has overtaken the snapshot
+		c.abortInstall() // the snapshot is no longer needed, because its entries have arrived through the log
 	}
 }
 
-// acceptLeader follows the sender of a message as this term's leader. entries is true if the message is an
-// AppendEntries. A second leader of the same term never gets here, because authorize refuses it.
+// acceptLeader makes this member a follower of the given leader in the current term. The flag entries is true if the
+// leader's message is an AppendEntries. [Core.authorize] has already rejected any second leader of the term.
 func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
 	if c.role != Follower || c.leader != leader {
@@ -502,7 +508,7 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	c.hearLeader(entries)
 }
 
-// The leader commits entries.
+// The following functions handle the followers' replies, and advance the leader's commit index.
 
 // onAppendEntriesReply updates a follower's progress.
 func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesReply) {
@@ -512,16 +518,18 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 	if b.Reject {
 		base := p.catchUp.probeBase
-		// Subtracting base turns the number of a probe that was sent for an earlier Progress of this peer into 0.
+		// Probe numbers on the wire are offset by base. A number up to base dates from before this peer's Progress was
+		// reset, so map it to 0, which matches no probe.
 		news := p.Rejected(b.Prev, max(b.Probe, base)-base)
 		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
-			c.sendHeartbeat(p) // tell the follower that it was rolled back
+			// The follower has lost entries that it had acknowledged. A heartbeat informs it of the loss.
+			c.sendHeartbeat(p)
 			return
 		}
 		if news && b.Hint.Index < b.Prev {
-			// The follower's log does not match above Hint. The leader's log can't match above its newest entry whose
-			// term is at most the hint's. So both sides skip whole terms. If the match lies before the leader's first
-			// entry, the follower needs a snapshot.
+			// Find where to resume, skipping whole terms at a time. The logs can't match after the follower's hint, nor
+			// at an entry whose term is higher than the hint's. If the resulting index is already compacted, the
+			// follower needs a snapshot.
 			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 			p.Retreat(min(agreed, b.Hint.Index) + 1)
 			c.noteRejection(p, b.Hint.Index)
@@ -562,7 +570,7 @@ func (c *Core) countCommit() {
 	}
 }
 
-// The leader sends heartbeats.
+// The following functions send and answer heartbeats.
 
 // tickLeader sends heartbeats, and steps down without a quorum (check-quorum, thesis §6.2).
 func (c *Core) tickLeader() {
@@ -604,8 +612,8 @@ func (c *Core) beginRound() {
 	c.beginFreshnessRound()
 }
 
-// sendHeartbeat sends a heartbeat of the newest round, possibly some time after that round began. The reply proves
-// only that the peer followed this leader when the round began, so it confirms no later read.
+// sendHeartbeat sends p a heartbeat with the number of the latest heartbeat round, which may have begun a while ago.
+// The reply proves leadership only as of the round's start, so it can't confirm reads that arrived later.
 func (c *Core) sendHeartbeat(p *follower) {
 	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.box.Commit(), p.Match)}
 	c.extendHeartbeat(p, heartbeat)
@@ -616,7 +624,8 @@ func (c *Core) sendHeartbeat(p *follower) {
 // the leader's term, and how much of its log is already durable.
 func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.acceptLeader(from, false)
-	c.leaderCommit = max(c.leaderCommit, b.Commit) // the heartbeat may have overtaken the entries
+	// Remember the leader's commit index, because the heartbeat may arrive before the entries that it commits.
+	c.leaderCommit = max(c.leaderCommit, b.Commit)
 	c.learnCommit(min(b.Commit, c.verified))
 	if b.Round == 0 { // the heartbeat only announces the commit index
 		return
@@ -632,12 +641,12 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
-		// Ignore the reply. If it is for an older round, the follower may have lost its disk since sending it.
+		// Ignore an invalid or outdated reply. An outdated reply may describe a disk that the follower has since lost.
 		return
 	}
 	c.beforeHeartbeatReply(p, b)
-	// Accept only a higher match index. An unchanged index must not count as the answer to a probe, because the probe
-	// may still be queued behind entries.
+	// Use the reply's match index only if it has increased. Passing an unchanged index to p.Accepted would mark an
+	// outstanding AppendEntries probe as answered, although that probe may still be in a send queue.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()
 	}

@@ -49,7 +49,7 @@ type Core struct {
 	// heldMessages are waiting for writes to become durable, in write order.
 	heldMessages []heldMessage
 	writes       []inflightWrite // oldest first
-	// fetching lists the peers that have an outstanding [Fetch].
+	// fetching lists the peers for which entries are being read from disk; see [Fetch].
 	fetching []raft.PeerID
 
 	// dispatched is the last index that was passed to the state machine.
@@ -70,23 +70,25 @@ type Core struct {
 	installing Install
 	// installedBytes is how much of the snapshot being installed has been received.
 	installedBytes int64
-	// installWorked is set if the host has worked on the install since the last progress report to the leader.
+	// installWorked is set if [Core.InstallProgress] was called since this member last reported the progress of its
+	// snapshot install to the leader.
 	installWorked bool
 
 	// lastReadIndexID is the ID of the last ReadIndex request. It begins at a random value after each start.
 	lastReadIndexID uint64
-	// handovers are the transfers whose callers wait to learn the next leader.
+	// handovers lists the leadership transfers for which this member has stepped down. Their callers are answered once
+	// the next leader is known.
 	handovers []handover
 
-	// out accumulates the result of the next Take.
+	// out accumulates the messages, writes and other work that the next call to [Core.Take] returns.
 	out Output
-	// lastSituation is the Situation that the last Take returned.
+	// lastSituation is the role, term and leader as last reported in an [Output]. It is kept to detect changes.
 	lastSituation Situation
 
 	extensions
 }
 
-// inflightWrite is a log write that Take has returned and Written has not yet confirmed.
+// inflightWrite is a log write that the core has requested, and that is not yet known to be durable.
 type inflightWrite struct {
 	seq   uint64
 	at    time.Duration
@@ -122,7 +124,8 @@ func New(
 	}
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
-	// A witness, too, is given only durable entries, because a snapshot ahead of its log would reset the log.
+	// A witness must apply only entries that are on its disk. Otherwise a crash could leave its snapshot ahead of its
+	// log, and the restart would discard the log.
 	o.DurableState = o.DurableState || o.Witness
 	c := &Core{
 		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.StartNonce)),
@@ -130,7 +133,9 @@ func New(
 		lastReadIndexID: o.StartNonce,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
-		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // older snapshots may exist on disk
+		// Older snapshots may exist on disk, but their indexes are unknown. Assume one at the start of the log, so that
+		// compaction keeps the entries that they need.
+		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1)
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
 	if err := c.startExtensions(&s); err != nil {
@@ -199,30 +204,34 @@ type roleState struct {
 	leader raft.PeerID // empty if unknown
 
 	leading *leadership // nil unless this member leads
-	// pendingVoteSeq is the write that a candidate's own vote waits for, or 0 once the vote is durable.
+	// pendingVoteSeq is the sequence number of the disk write that stores a candidate's vote for itself. It is 0 once
+	// the vote is durable.
 	pendingVoteSeq uint64
 	// invited is set if this candidate or leader campaigned because the previous leader sent TimeoutNow.
 	invited bool
 
-	// reads and pendingBytes are used while any leader is known, including this member.
+	// reads holds the linearizable reads that wait for a read index. Like pendingBytes, it is used by both leaders and
+	// followers.
 	reads reads
 	// pendingBytes is the size of the commands that count against Options.MaxPendingBytes.
 	pendingBytes int64
 
 	// The remaining fields are used while another member leads.
 	forwards forward.Sender
-	support  leaderSupport // see quiescence.go
+	// support records whether this follower relies on heartbeats between processes instead of the group's own; see
+	// quiescence.go.
+	support leaderSupport
 	// leaderCommit is the highest commit index in the leader's heartbeats and read index replies.
 	leaderCommit raft.Index
 	// appendCommit is the highest commit index in the leader's AppendEntries. It may be beyond the local log.
 	appendCommit raft.Index
 	// reportAt is the earliest time for the next metadata report to the leader.
 	reportAt time.Duration
-	// toldSchema is set once this member has reported its schema to this leader.
+	// toldSchema is set once this member has told the current leader which commands it can decode (Options.Schema).
 	toldSchema bool
 	// toldWitness is set once this leader has shown that it knows this member is a witness.
 	toldWitness bool
-	// toldRoom comes from this leader's last heartbeat.
+	// toldRoom is how full the witness's log is, according to the leader's last heartbeat.
 	toldRoom message.WitnessRoom
 }
 
@@ -246,13 +255,16 @@ type leadership struct {
 	// seesDelivery is set once the transport has reported progress on a large message; see [Core.Delivering].
 	seesDelivery bool
 
-	// earlierLifeEnd is nonzero if the log contains two life IDs; see group_identity.go. A peer must have this index
-	// before it is sent entries, and a snapshot must cover it before it is offered.
+	// earlierLifeEnd is the index at which the log switches from an earlier life ID (the random ID chosen at bootstrap)
+	// to the current one, or 0; see group_identity.go. The leader sends only entries after this index, and only
+	// snapshots that cover it.
 	earlierLifeEnd raft.Index
 
-	// Lease promises for rounds up to released no longer count; see releaseLease.
+	// released is the heartbeat round in which this leader last gave up its lease. Replies to that round or earlier
+	// ones can't renew the lease; see releaseLease.
 	released uint64
-	// beforeTimeoutChange is the lease length for rounds that began before the election timeout last changed.
+	// beforeTimeoutChange holds the lease duration to assume for heartbeats that were first sent before the election
+	// timeout was last changed.
 	beforeTimeoutChange earlierLease
 
 	// committedAt is when the commit index last rose.
@@ -267,18 +279,20 @@ type leadership struct {
 
 	// change is the membership change in progress, or nil.
 	change *change
-	// drained is set if the change was delaying commands at the last Take; see witness.go.
+	// drained is set if a membership change was delaying new commands when resumeCommands last checked; see witness.go.
 	drained  bool
 	leavers  []leaver
 	transfer transfer
 
-	// The first heartbeat round after reviewAt triggers a review of the members' metadata.
+	// reviewAt is the earliest time at which the leader next checks the metadata that members have reported, such as
+	// versions and labels. The check runs with the first heartbeats after that time.
 	reviewAt time.Duration
 	review   metadata.Review
 	deferral deferral
 	sleep    sleep
 
-	// awaitsSchemas delays a new group's commands until the initial voters have reported their schemas.
+	// awaitsSchemas is set while the leader of a new group delays commands, until the initial voters have reported
+	// which commands they can decode.
 	awaitsSchemas bool
 }
 
@@ -291,19 +305,20 @@ func (c *Core) becomeFollower(term raft.Term, leader raft.PeerID, cause error) {
 	c.setRole(Follower, leader, cause)
 }
 
-// beginTerm enters a later term. It drops the old term's messages that still wait for a write, because the new leader
-// may truncate the entries that they acknowledge before they are sent.
+// beginTerm enters a later term. It drops the outgoing messages that still wait for a disk write. Those messages may
+// acknowledge entries that the new leader truncates in the meantime.
 func (c *Core) beginTerm(hard raft.HardState) {
 	c.dropHeldMessages()
 	c.markOutcomesUnknown()
 	hard.Lease = c.outstandingLease()
 	c.tail.SetHardState(hard)
 	c.termSeq = c.tail.Seq()
-	c.verified = c.box.Commit() // every later leader has all committed entries (§5.4)
+	// Only the committed entries are known to match the log of the new term's leader (§5.4).
+	c.verified = c.box.Commit()
 }
 
-// markOutcomesUnknown tells the caller that this member may never learn whether the commands appended up to the
-// current term are committed.
+// markOutcomesUnknown reports in the next [Output] that this member may never learn whether its outstanding commands,
+// of this term or earlier ones, were committed.
 func (c *Core) markOutcomesUnknown() { c.out.OutcomeUnknown = max(c.out.OutcomeUnknown, c.term()) }
 
 // setRole changes the role and the leader within the current term. It fails every request that was waiting on the old
@@ -340,8 +355,8 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	c.settleHandovers()
 }
 
-// endLeadership answers the admin requests that only a leader can carry out. obstacle is why this leader was blocked,
-// or nil.
+// endLeadership resolves the pending membership change and leadership transfer when a leader steps down. The error
+// obstacle, if not nil, is why the leader could make no progress.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	c.out.Cause = cmp.Or(obstacle, cause)
 	c.box.Retire()
@@ -349,7 +364,8 @@ func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	if ch := l.change; ch != nil {
 		c.answerChange(ch, Changed{Err: raft.ErrLeadershipLost, Unknown: ch.appended})
 	}
-	if t := &l.transfer; len(t.ids) > 0 { // the callers are answered once the next leader is known
+	// Keep the requests for a leadership transfer open until the next leader is known.
+	if t := &l.transfer; len(t.ids) > 0 {
 		until := c.now + c.times.handover
 		c.handovers = append(c.handovers, handover{t.to, t.ids, until})
 	}
@@ -366,10 +382,10 @@ func (c *Core) becomeLeader() {
 	c.syncFollowers()
 	c.leading.checkAt = c.now + c.o.HeartbeatInterval
 	c.box.Lead(c.tail.Last().Index + 1)
-	// The first entry of a term repeats the current configuration. It commits the entries of earlier terms (§5.4.2,
-	// §8), and tells every member the membership.
+	// A new leader appends the current configuration in place of the paper's no-op entry. This entry commits the
+	// entries of earlier terms (§5.4.2, §8), and tells every member the membership.
 	first := c.openingConfiguration()
-	c.openSchemas(&first) // see member_metadata.go
+	c.openSchemas(&first)
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(first)})
 	c.leading.awaitsSchemas = c.ownSchema(&first) != "" && c.tentativeFrom() != 0
 }
@@ -377,7 +393,8 @@ func (c *Core) becomeLeader() {
 // follows reports whether another member is known to lead.
 func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 
-// The leader's record of each follower. nextIndex and matchIndex are in [replicator.Progress].
+// The rest of this file manages the leader's state for each follower. The paper's nextIndex and matchIndex are in
+// [replicator.Progress].
 
 // follower is a leader's record of a peer that receives its log. syncFollowers creates and drops these records, so a
 // peer that is added again starts afresh.
@@ -385,22 +402,26 @@ func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 // The peer's forwarded commands are tracked elsewhere, because that record must outlast its membership; see
 // forwarding.go.
 type follower struct {
-	// These fields describe the peer's current data directory. startOver resets them.
+	// This first group of fields is valid only as long as the peer keeps its disk. [Core.startOver] resets them.
 	replicator.Progress
 	catchUp catchUp
-	// toldAhead is the last commit index that announceAtOnce sent to the peer.
+	// toldAhead is the last commit index that was sent to the peer without waiting for it to acknowledge that entry;
+	// see announceAtOnce.
 	toldAhead raft.Index
-	// lacked is a committed entry that the peer lacked when this witness was elected, or 0; see witness_relay.go.
+	// lacked is used while a witness leads. It is an index that was committed before the election but that the peer did
+	// not have, or 0. Once the peer stores that entry, the witness may discard it; see witness_relay.go.
 	lacked raft.Index
 	// seen measures the peer's progress. It is reset to nil when the peer goes silent.
 	seen *observe.Follower
 
-	// The remaining fields describe the peer's process.
+	// The remaining fields describe the peer's process rather than its log, so they are kept when its replication
+	// progress is reset.
 	replies replies
 	support followerSupport
-	// report is the peer's newest metadata report.
+	// report is the peer's latest report about itself, such as its version and labels.
 	report *message.Report
-	// schema is the peer's reported schema. It is cleared once a configuration records it.
+	// schema describes the commands that the peer says it can decode. It is cleared once it is stored in a
+	// configuration entry.
 	schema  string
 	witness message.WitnessLog
 	// waits is set if the peer has requested a heartbeat, which is sent with the next output.
@@ -416,7 +437,8 @@ func (c *Core) newFollower(id raft.PeerID) *follower {
 	return p
 }
 
-// startOver resets the leader's knowledge of a follower's log. It keeps only whether the follower was rolled back.
+// startOver resets the leader's knowledge of a follower's log. It preserves p.Forgetful, the record that the follower
+// has lost acknowledged entries.
 func (c *Core) startOver(p *follower) {
 	forgetful := p.Forgetful
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)

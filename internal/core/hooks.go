@@ -13,43 +13,47 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file is where the extensions attach to Figure 2: their state, and the hooks that run at the
-// start, around each message, with each heartbeat, and at the end of each turn. The order of the
-// calls within a hook matters.
+// This file connects the features beyond the Raft paper, called extensions, to the basic algorithm. It has their state,
+// and the hooks that run at startup, around each message, with each heartbeat, and when output is collected. The order
+// of the calls within a hook matters.
 //
-// The decisions of elections and of the log have no hooks. There an extension changes a condition
-// on which safety depends, such as whose vote counts, so the call is part of the decision itself.
+// Voting and log replication have no hooks. Where an extension changes a safety condition, such as whose vote counts,
+// the code that checks the condition calls the extension directly.
 
-// extensions holds the extensions' state that outlasts a change of role. Their per-role state is in roleState,
-// leadership and follower.
+// extensions holds the state of the features that go beyond the Raft paper. It survives a change of role. State that
+// must be reset with the role is in the types roleState, leadership and follower.
 type extensions struct {
-	times times // See options.go.
+	times times
 
-	// This state decides when to campaign; see fast_failover.go and election_timer.go.
+	// The next two fields determine when this member starts an election; see fast_failover.go and election_timer.go.
 	detector   detector
 	leaderless leaderless
 
-	// This state decides who should lead; see priorities.go and blocked_leader.go.
+	// The next three fields help to decide whether another member would be a better leader; see priorities.go and
+	// blocked_leader.go.
 	applyTarget  applyTarget
 	autoTransfer autoTransfer
 	blockage     blockage
 
-	// promise is this member's lease promise to a leader; see lease_reads.go.
+	// promise is this member's commitment to vote for nobody but the leader for a time. The leader's lease depends on
+	// it; see lease_reads.go.
 	promise leasePromise
-	// leaseSeq is the number of the write that makes the lease promise durable.
+	// leaseSeq is the sequence number of the disk write which records that this member grants a lease to its leader.
 	leaseSeq uint64
-	// workWantsLease is set if leader-only work needs a lease, and workRuns while such work is running.
+	// workWantsLease is set if the application has a task that may run only under a leader lease (WhileLeading).
+	// workRuns is set while such a task runs.
 	workWantsLease bool
 	workRuns       bool
 	fresh          Fresh
-	// lastReadable is the Readable that the last Take returned.
+	// lastReadable is the previous value of Output.Readable, kept to detect changes.
 	lastReadable Readable
 
 	// wall tracks this member's wall clock, and clocks those of the other voters; see wall_clock.go.
 	wall   clock.Wall
 	clocks clock.Group
 
-	// hosted is used only in a Host; see quiescence.go.
+	// hosted is the state for running in a node.Host, a process with many groups. It is zero elsewhere; see
+	// quiescence.go.
 	hosted hosted
 
 	// waiting queues the proposals that can't be accepted yet; see forwarding.go.
@@ -59,45 +63,52 @@ type extensions struct {
 
 	// room tracks the free space in the log; see full_disk.go.
 	room room
-	// diskWasFull is set if the disk was full at the last Take.
+	// diskWasFull is set if the disk was full when the previous [Output] was built.
 	diskWasFull bool
-	// unsavedFrom is the applied index when an unfinished or failed snapshot began, or 0; see [Core.Unsaved].
+	// unsavedFrom is nonzero while a snapshot is being saved, or after saving has failed. It is the applied index at
+	// which saving began; see [Core.Unsaved].
 	unsavedFrom raft.Index
 
 	saving bool
-	// saveAgainAt is the earliest time at which a follower may cause another snapshot.
+	// saveAgainAt is the earliest time at which this leader takes another snapshot because a follower needs one.
 	saveAgainAt time.Duration
-	// baseLost is set if no snapshot has the configuration at the base of the log; see damaged_snapshot.go.
+	// baseLost is set if the configuration in effect at the log's first entry is unknown, because no readable snapshot
+	// contains it; see damaged_snapshot.go.
 	baseLost bool
 
 	// mismatches lists the peers from other groups of the same name; see group_identity.go.
-	mismatches   []mismatch
-	coveredLives []lifeAt // see recallLives
+	mismatches []mismatch
+	// coveredLives holds the life IDs (random IDs chosen at bootstrap) of the configuration entries that were both in
+	// the log and covered by the snapshot at startup; see recallLives.
+	coveredLives []lifeAt
 	founding     founding
 
 	renewedSeq uint64
 	// rolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
 	rolledBack bool
 
-	// peerCheck and told track the inquiry about peers that are not known as voters; see unknown_peers.go.
+	// When a peer that is not a known voter tries to lead, this member asks the voters for their configurations. The
+	// field peerCheck tracks that query, and the field told holds the newest answer; see unknown_peers.go.
 	peerCheck peerCheck
 	told      toldConfiguration
-	// askedAt is when the voters were last asked for their configurations, or 0.
+	// askedAt is when this member last asked the voters for their configurations, or 0. It rate-limits those requests.
 	askedAt time.Duration
-	// acceptedUnknown is the last unknown peer that was accepted without confirmation.
+	// acceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
+	// that the peer is a voter.
 	acceptedUnknown raft.PeerID
 	// wasMember is set if the current or any earlier configuration contained this member.
 	wasMember bool
 	// wasCurrent is set once this member has caught up with a leader since it started.
 	wasCurrent bool
-	// outsiderTermAt is the earliest time at which a non-voter may end this leader's term again.
+	// outsiderTermAt is the earliest time at which a message from a non-voter may again make this leader step down.
 	outsiderTermAt time.Duration
-	// refused lists the first peers whose messages were refused, and refusals counts all such messages.
+	// refused lists peers whose messages this member has rejected, up to a fixed number of peers. refusals counts all
+	// rejected messages.
 	refused  []Refused
 	refusals uint64
 
-	// droppable is the last entry that a witness may discard; see witness.go and witness_relay.go. On a full voter it
-	// is the highest such index that this member has announced as a leader.
+	// droppable is the index up to which the group's witness may discard its log; see witness.go and witness_relay.go.
+	// On other voters, it is the highest value that this member has sent to the witness while leading.
 	droppable raft.Index
 	relay     relay
 
@@ -106,23 +117,25 @@ type extensions struct {
 
 	// addresses holds the peer addresses that don't come from the log; see addresses.go.
 	addresses addresses.Book
-	// searchAt is when silent peers are next tried at other addresses.
+	// searchAt is when this member next tries to reach unresponsive peers at alternative addresses.
 	searchAt time.Duration
 
-	// metadata is what this member reports about itself; see member_metadata.go.
+	// metadata holds the facts that this member reports to the leader, such as its version and labels; see
+	// member_metadata.go.
 	metadata   metadata.Own
 	divergence divergenceCache
-	// arrivedAt is the commit index at the time when wasCurrent became true, or 0 before then; see arriving.
+	// arrivedAt is the commit index at which this member first caught up with a leader after starting, or 0 until then;
+	// see [Core.arriving].
 	arrivedAt raft.Index
 
 	// observer measures this member's progress for the status.
 	observer observe.Self
 }
 
-// Hooks for the start and for each turn.
+// The following hooks run at startup, and in each iteration of the member's event loop.
 
-// startExtensions completes [New], and sets the first election timer. It fails if this member has lost state that no
-// other member can restore.
+// startExtensions initializes the features that go beyond the Raft paper, and starts the election timer. [New] calls
+// it. It fails if this member has lost state that no other member can restore.
 func (c *Core) startExtensions(s *logmanager.Stored) error {
 	o, now, tail := &c.o, c.now, c.tail
 	c.extensions = extensions{
@@ -130,7 +143,9 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 		promise: rememberedPromise(now, s.HardState),
 	}
 	c.recallLives(s.Configurations)
-	c.box.Learn(c.earlierLifeEnd()) // the entry that ends an earlier life ID is always committed
+	// If the log has an entry that changes the group's life ID (the random ID chosen at bootstrap), that entry is
+	// always committed.
+	c.box.Learn(c.earlierLifeEnd())
 	c.wasMember = o.wasMember(s, c.snapshot)
 	c.founding = c.newFounding()
 	if err := c.checkKind(); err != nil {
@@ -148,7 +163,8 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	c.electAfter(c.firstElectionDelay())
 	c.searchAt = now + c.times.search
 	verifyFrom := now
-	if o.Links != nil { // groups that start together must not all be verified together
+	// In a process with many groups, add jitter so that the groups don't all compare their replicas' states at once.
+	if o.Links != nil {
 		verifyFrom += c.jitter(o.VerifyInterval / 2)
 	}
 	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
@@ -156,7 +172,8 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	return nil
 }
 
-// resetAfterElection clears the state that a new leader kept while the group had no leader.
+// resetAfterElection runs when this member wins an election. It clears the state that is needed only while there is no
+// leader.
 func (c *Core) resetAfterElection() {
 	c.wasCurrent, c.peerCheck = true, peerCheck{}
 	c.leaderless = leaderless{}
@@ -191,11 +208,13 @@ func (c *Core) otherDeadline() time.Duration {
 	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }
 
-// beforeEntriesLeave runs in each Take before a leader sends entries, so that entries appended here go out in the
-// same messages.
+// beforeEntriesLeave advances pending work, such as queued proposals and membership changes. [Core.Take] calls it
+// before sending entries, so that entries appended here go out in the same messages.
 func (c *Core) beforeEntriesLeave() {
 	if c.leading != nil {
-		c.releaseLeavers() // this member may have been paused
+		// Before sending entries, drop the removed peers whose grace period is over. It may have expired while this
+		// process was paused.
+		c.releaseLeavers()
 	}
 	c.checkBacklog()
 	c.advanceSchemas()
@@ -211,8 +230,8 @@ func (c *Core) beforeEntriesLeave() {
 	c.advanceTransfer()
 }
 
-// afterEntriesLeave runs in each Take after the entries are sent. It sends the remaining messages, and decides
-// whether the group may sleep.
+// afterEntriesLeave is called by [Core.Take] after entries are sent. It sends the remaining messages, and decides
+// whether the group is idle enough to stop its heartbeats.
 func (c *Core) afterEntriesLeave() {
 	if c.leading != nil {
 		c.announceCommit()
@@ -221,8 +240,8 @@ func (c *Core) afterEntriesLeave() {
 	c.sendBatches()
 }
 
-// extendOutput adds the lease and the state of the disk to the output. It reports whether
-// Output.Readable has changed since the last Take.
+// extendOutput adds the read lease to the output, and requests disk space if the disk has just become full. It reports
+// whether Output.Readable differs from the previous output's.
 func (c *Core) extendOutput() bool {
 	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.OffsetSinceJump()}
 	readableChanged := c.out.Readable != c.lastReadable
@@ -233,7 +252,7 @@ func (c *Core) extendOutput() bool {
 	return readableChanged
 }
 
-// Hooks for messages.
+// The following hooks run for each incoming message.
 
 // screenMessage reports whether the rules of Figure 2 should handle m. The message must come from this group, belong
 // to a term, and be allowed from its sender.
@@ -334,9 +353,10 @@ func (c *Core) afterMessage(m *raft.Message) {
 	c.observeMessage(m)
 }
 
-// Hooks for heartbeats, in the order in which they run.
+// The following hooks handle a heartbeat and its reply. They are listed in the order in which they run.
 
-// extendHeartbeat adds the fields of the extensions to a heartbeat that a leader is about to send.
+// extendHeartbeat fills in the fields of an outgoing heartbeat that basic Raft does not have, such as those for leases
+// and witnesses.
 func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.Blocked, heartbeat.Lease = c.blocked(), c.leaseWanted()
 	heartbeat.Fresh = message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex}
@@ -353,15 +373,16 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	c.waiveRenewal(p)
 	heartbeat.Renew = c.voteStatus(p.ID) == mustRenew
 	if !p.HasReplied || c.now-p.LastReply >= c.times.repeat {
-		heartbeat.Addr, _ = c.Address(c.o.ID) // the follower may not know where to send its reply
+		// Include this leader's address, because the follower may be silent for not knowing where to reply.
+		heartbeat.Addr, _ = c.Address(c.o.ID)
 	}
 }
 
-// onHeartbeatExtensions handles the fields that extendHeartbeat has added. It returns a reply with
-// the follower's answers to them, for the caller to complete and send.
+// onHeartbeatExtensions handles the heartbeat fields that basic Raft does not have, such as those for leases and
+// witnesses. It returns a partly filled reply, which the caller completes and sends.
 func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatReply {
-	// Obey the leader's request for a new incarnation even if the log has caught up since the rollback, because the
-	// rollback may also have erased this member's votes.
+	// A leader that sees that this member has lost acknowledged entries asks it to take a new incarnation (data
+	// directory ID). Comply even if the log has caught up since, because recorded votes may have been lost too.
 	if b.Renew && sameDataDir(c.incarnation(), b.Acked.Incarnation) && !c.o.Foreign {
 		c.renewIncarnation()
 		c.rolledBack = true
@@ -383,8 +404,8 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	}
 }
 
-// beforeHeartbeatReply records what a reply says about the follower itself. It runs before the
-// reply's match index is counted, because the follower may have lost its disk.
+// beforeHeartbeatReply records the follower's status from its heartbeat reply. It must run before the match index is
+// counted toward a commit, because the reply may reveal that the follower has lost its disk.
 func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
@@ -393,8 +414,8 @@ func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteSupport(p, b)
 }
 
-// afterHeartbeatReply finishes handling a heartbeat reply, and reports whether the reply counts toward its round's
-// quorum. The reply of a rolled-back follower does not count: it confirms no read, and promises no lease.
+// afterHeartbeatReply finishes handling a heartbeat reply, and reports whether the reply counts toward the quorum for
+// reads and leases. The reply does not count if the follower has lost entries that it had acknowledged.
 func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool {
 	news := b.Lacks && c.voteStatus(p.ID) != mustRenew
 	if b.Lacks {
@@ -402,7 +423,9 @@ func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool 
 	}
 	if c.waiveRenewal(p); c.voteStatus(p.ID) == mustRenew {
 		if news {
-			c.sendHeartbeat(p) // notify the follower at once, because this leader may not lead much longer
+			// Tell the follower at once that it has lost acknowledged entries, because this leader may not lead much
+			// longer.
+			c.sendHeartbeat(p)
 		}
 		return false
 	}

@@ -33,31 +33,37 @@ type Options struct {
 
 	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
 	Foreign bool
-	// CheckPeer, if set, rejects a member that the other library can't represent.
+	// CheckPeer, if set, returns an error for a peer that can't be encoded for another Raft library with which this
+	// group must stay compatible.
 	CheckPeer func(raft.Peer) error
-	// Revision is the newest protocol revision that this member speaks. It must be 0 if Foreign is set.
+	// Revision is the newest version of the wire protocol that this member speaks. It must be 0 if the group includes
+	// members of another Raft library.
 	Revision envelope.Revision
 
-	// Peers is the member list that this member was started with, including its origin. The list may be older or
-	// newer than the log.
+	// Peers is the member list that this member was started with, including the Origin checksum that identifies the
+	// group. The list may be older or newer than the configuration in the log.
 	Peers raft.Configuration
-	// Origin, if nonzero, is the origin of the only group that this member may join while it has no data.
+	// Origin, if nonzero, restricts which group this member may join while it has no data. It must equal the group's
+	// origin, a checksum of the group's initial peers.
 	Origin uint32
-	// NeverFounds is set if the program never bootstraps a group by itself, and so can't have done so by mistake.
-	// While this member has no data, its vote counts in a bootstrap election only if every voter agrees.
+	// NeverFounds is set if the program never bootstraps a group automatically. The member then never suspects that it
+	// has created a duplicate of an existing group. While it has no data, its vote in a group's first election counts
+	// only if all voters agree.
 	NeverFounds bool
-	// StrictMembership makes a member with data reject any leader or candidate that it can't confirm as a voter; see
-	// unknown_peers.go.
+	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
+	// effect while the member has no data; see unknown_peers.go.
 	StrictMembership bool
 	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
 	// CatchUpBytes limits the log that it keeps for the other voters.
 	Witness bool
-	// Checkpoint is the last [Status.Checkpoint] that the host of a witness has stored, or zero.
+	// Checkpoint tells a restarted witness which entries it may discard. It is the last [Status.Checkpoint] that was
+	// saved to disk, or zero.
 	Checkpoint WitnessCheckpoint
 
 	// Version is the version of the state machine; see package metadata.
 	Version uint32
-	// Labels must be valid, and must not be modified.
+	// Labels are key-value pairs that describe this member. The caller must validate them, and must not modify the map
+	// afterwards.
 	Labels map[string]string
 	// VerifyInterval is the time between comparisons of the members' states. If it is 0, they are compared only on
 	// request.
@@ -70,7 +76,7 @@ type Options struct {
 
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
 	LeaseReads bool
-	// ClockDrift is the fraction of a lease by which clocks may be wrong. The default is 0.1.
+	// ClockDrift is the clock error that leases tolerate, as a fraction of the lease's duration. The default is 0.1.
 	ClockDrift float64
 
 	// Seed seeds the random election jitter.
@@ -94,8 +100,8 @@ type Options struct {
 	// DurableState means that the state machine keeps its state on disk itself. It must never be ahead
 	// of the log after a power loss, so it is only given entries that are durable here.
 	DurableState bool
-	// Kept is the index of the last entry that a durable state machine (see DurableState) has on disk at startup. All
-	// entries up to Kept are committed.
+	// Kept is the last index that the state machine has already persisted at startup, if it stores its own state (see
+	// DurableState). All entries up to that index are committed.
 	Kept raft.Index
 
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them.
@@ -107,15 +113,16 @@ type Options struct {
 	// CatchUpScales raises CatchUpBytes to at least the size of the snapshot.
 	CatchUpScales bool
 
-	// BoundsBacklog limits the entries that can't be compacted yet. It is set if groups share a log; see
-	// full_disk.go.
+	// BoundsBacklog enables a limit on the entries that this group can't compact yet. It is set if several groups share
+	// one log, so that one group can't fill it; see full_disk.go.
 	BoundsBacklog bool
 
-	// KeepSnapshots is how many snapshots are kept. The log reaches back to the oldest snapshot, so that it stays
-	// usable if the newer ones are damaged. That part of the log is limited to four times TrailingBytes or four times
-	// the newest snapshot, whichever is larger.
+	// KeepSnapshots is how many snapshots are kept. The entries after the oldest snapshot are kept too, so that the
+	// member can recover from it if the newer snapshots are damaged. Those entries are limited to four times the larger
+	// of TrailingBytes and the newest snapshot's size.
 	KeepSnapshots int
-	// Damaged describes the newest snapshot if it can't be read. New is then given an older one.
+	// Damaged describes the newest snapshot if that snapshot is unreadable. In that case the caller passes an older
+	// snapshot to [New].
 	Damaged raft.SnapshotMeta
 }
 
@@ -127,8 +134,8 @@ func (c *Core) Timeouts() Timeouts {
 	return Timeouts{c.o.ElectionTimeout, c.o.HeartbeatInterval, c.o.SuspicionTimeout}
 }
 
-// SetTimeouts changes the timeouts of a running member. Lease promises, and the deadlines of transfers and membership
-// changes in progress, are not affected.
+// SetTimeouts changes the timeouts of a running member. Leases already granted keep their deadlines, and so do
+// leadership transfers and membership changes in progress.
 func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.advance(now)
 	invariant.Check(0 < t.Heartbeat && t.Heartbeat < t.Election,
@@ -171,116 +178,124 @@ func (c *Core) SetRetention(now time.Duration, r Retention) {
 }
 
 // times holds the protocol's durations, which all derive from the election timeout and the heartbeat interval. Most
-// of them limit a period without progress, so they suit any network, disk and state machine.
+// limit the time without progress, not an operation's total time, so they need no tuning for slow networks, disks or
+// state machines.
 type times struct {
-	// slot is the delay between the pre-vote requests of two consecutive followers. It covers an election on a local
-	// network, so the second follower rarely has to ask.
+	// slot staggers elections: followers request pre-votes one after another, this far apart. It is long enough for an
+	// election on a local network, so the first follower usually wins before the second starts.
 	slot time.Duration
-	// headStart is how long a follower that would lead poorly lets others replace a suspected leader first. It is long
-	// enough for one election, provided that the election timeout suits the network.
+	// headStart is how long a follower that is less fit to lead delays its campaign after the leader seems to have
+	// failed, so that a better follower can win. It is long enough for one election, provided that the election timeout
+	// suits the network.
 	headStart time.Duration
-	// removedPause replaces the election timeout once a voter has reported that this member was removed. The member
-	// keeps requesting pre-votes, because that voter may be out of date.
+	// removedPause is the interval between pre-vote attempts after a voter has told this member that it was removed
+	// from the group. The member keeps trying, because that voter may be out of date.
 	removedPause time.Duration
-	// interimLeader is how long a member that normally may not lead waits before it campaigns as an interim leader.
-	// Every other voter has tried an election by then.
+	// interimLeader is how long a member that normally may not lead waits before it campaigns anyway, to lead until
+	// another voter is up to date. Every other voter has tried an election by then.
 	interimLeader time.Duration
 	// founding is how long the bootstrap election waits for the remaining voters once a majority agrees. Each voter
 	// is asked at least twice in that time.
 	founding time.Duration
 
-	// lateness is the half-life of a late heartbeat in the detector's memory. Pauses recur with
-	// garbage collections and snapshots, which may be a minute apart.
+	// lateness is the half-life with which the failure detector forgets that a heartbeat was late. It is long, because
+	// the usual causes, garbage collections and snapshots, may recur a minute apart.
 	lateness time.Duration
-	// roundTrip is the half-life of a slow reply in the round-trip estimate. It is short, because every heartbeat
-	// gives a new sample.
+	// roundTrip is the half-life with which the estimated round-trip time decays after a slow reply. It is short,
+	// because every heartbeat gives a new sample.
 	roundTrip time.Duration
 
-	// diskStall is how long a write may be in flight before this member stops challenging a leader. It is short,
-	// because a campaign begins with a write, and the group has no leader until that write is durable.
+	// diskStall is how long a disk write may take before this member considers itself too slow to replace a leader. It
+	// is short, because a candidate must store its vote, and the group has no leader while it does.
 	diskStall time.Duration
-	// applyStall is the equivalent of diskStall for a state machine call. It is longer, because an election does not
-	// wait for that call.
+	// applyStall is how long a state machine call may take before this member considers itself too slow to replace a
+	// leader. It is longer than the limit for disk writes, because an election does not wait for the state machine.
 	applyStall time.Duration
 
-	// blocked is how long a leader with work may go without progress before it invites a successor.
-	// It is long, because a stall often hits all members alike.
+	// blocked is how long a leader with pending work may make no progress before it asks its followers to replace it.
+	// It is long, because a stall often affects all members, and then a new leader would not help.
 	blocked time.Duration
-	// blockedInvited is used instead of the field blocked for a leader that was elected by a transfer, until that
-	// leader commits its first entry. It is shorter, because the previous leader made progress and can lead again.
+	// blockedInvited is how long a leader that took over by a leadership transfer may take to commit its first entry
+	// before it asks to be replaced. It is shorter than times.blocked, because the previous leader was working and can
+	// lead again.
 	blockedInvited time.Duration
 
 	// responsive is how recently the target of a transfer must have replied. It tolerates one lost heartbeat.
 	responsive time.Duration
-	// replayNotice is how long a member that is replaying its log ignores TimeoutNow. Within that time the member
-	// answers a heartbeat, which tells the leader about the replay.
+	// replayNotice is how long a member ignores TimeoutNow while its state machine is still replaying the log. The
+	// delay lets the leader learn of the replay from the next heartbeat reply.
 	replayNotice time.Duration
-	// endOfWork is how long a transfer waits for the end of work that depends on the lease. It is half of the
-	// transfer's timeout, which leaves the other half for the election.
+	// endOfWork is how long a leadership transfer waits for the application's leader-only tasks (WhileLeading) to stop.
+	// It is half of the transfer's timeout, which leaves the other half for the election.
 	endOfWork time.Duration
-	// handover is how long the caller of a transfer waits to learn the next leader. By then every voter's election
-	// timer has fired.
+	// handover is how long a request to transfer leadership waits for a new leader after the old one has stepped down.
+	// Every voter's election timer fires within that time.
 	handover time.Duration
-	// autoTransferPause separates automatic transfers to a better leader. A failed transfer delays commands for an
-	// election timeout, so this keeps the group available 90% of the time.
+	// autoTransferPause is the minimum time between automatic leadership transfers. It is ten election timeouts, and a
+	// failed transfer blocks commands for one, so the group stays available 90% of the time.
 	autoTransferPause time.Duration
 
 	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the election timeout,
 	// after which a leader that hears no majority steps down.
 	revision time.Duration
-	// clockMemory is how long the wall clock of a silent voter still counts: enough for a restart.
+	// clockMemory is how long a voter's last reported wall clock reading stays in use. It is long enough for the voter
+	// to restart.
 	clockMemory time.Duration
-	// outsiderTerm is the minimum time between two terms that non-voters force this leader to end. It keeps a faulty
+	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
 	// peer from causing constant elections.
 	outsiderTerm time.Duration
 	// saveAgain is the minimum time between two snapshots that followers request. It keeps a faulty peer from causing
 	// constant snapshots.
 	saveAgain time.Duration
 
-	// mismatch is how long a peer from another group stays in the status after its last message. A peer without a
-	// leader requests votes at least twice in that time.
+	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
+	// at least two vote requests, so a peer that keeps campaigning stays listed.
 	mismatch time.Duration
-	// recovery is how long a voter's report of a forced recovery stays valid. A member that was told of its removal
-	// requests pre-votes again within that time, which renews the report.
+	// recovery is how long this member trusts a voter's report that an operator has recovered the group without this
+	// member. The member requests pre-votes again within that time, and the replies renew the report.
 	recovery time.Duration
-	// peerCheck is how long a member waits for the known voters to confirm or reject an unknown peer. Running voters
-	// would have answered by then, or elected a leader.
+	// peerCheck is how long a member waits for the voters to say whether an unknown peer that tries to lead is a voter
+	// too. Any running voters would have answered by then, or elected a leader.
 	peerCheck time.Duration
-	// search is how long a peer must be silent before other addresses are tried, and the time between attempts. A
-	// healthy group never dials an outdated address.
+	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
+	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
 	search time.Duration
 	// move is how long a membership change waits for voters to answer at their new addresses. It allows for a name
 	// lookup, a connection and a few retries, but is short because an operator is waiting.
 	move time.Duration
 
-	// repeat is how long a request may go unanswered before the sender asks whether it arrived. Asking is cheap, so
-	// this may be less than a round trip.
+	// repeat is how long a sender waits for a reply before it checks with the receiver whether the request was lost.
+	// The check is a cheap message, so this may be shorter than a round trip.
 	repeat time.Duration
 	// catchUp is how long a peer that is behind may go without progress: enough for a restart, or for
 	// a new connection.
 	catchUp time.Duration
-	// largeEntry is how long the leader retries a large entry before it sends a snapshot instead. It is less than
-	// catchUp, so that the snapshot can start before the peer counts as stuck.
+	// largeEntry is how long the leader retries sending a large entry before it sends a snapshot instead. It is shorter
+	// than times.catchUp, the time after which the leader considers the peer stuck.
 	largeEntry time.Duration
 
-	// report is the minimum time between two metadata reports of a follower, and between two reviews by the leader.
-	// Both are triggered by heartbeats, so the value is below the heartbeat interval: a slightly early heartbeat must
-	// still trigger them.
+	// report limits how often a follower reports its metadata (such as version and labels), and how often the leader
+	// checks those reports. Heartbeats trigger both. The value is below the heartbeat interval, so that a slightly
+	// early heartbeat is not skipped.
 	report time.Duration
 	// joinerReport is how long a new voter may take to report its version after it has first answered. It is less than
 	// catchUp, so that the membership change fails with an error about the version, not about catching up.
 	joinerReport time.Duration
 
-	// relaxed is the heartbeat interval of a leader whose followers rely on Host heartbeats. The group's own
-	// heartbeats still reveal lost entries and trigger metadata reports.
+	// relaxed is the longer heartbeat interval that a group uses while heartbeats between processes (node.Host) detect
+	// failures for it. The group's own heartbeats are still needed to detect lost entries, and to trigger the
+	// followers' metadata reports.
 	relaxed time.Duration
-	// maxDeferral is the longest time for which a leader in a Host defers a heartbeat round. It is less than
-	// missedHeartbeat. It is also half the time for which package health lets a state machine stall.
+	// maxDeferral is the longest that a leader may postpone its group's heartbeats while heartbeats between processes
+	// (node.Host) stand in for them. It is shorter than times.missedHeartbeat, after which followers request a
+	// heartbeat. It is half the time after which package health reports a stalled state machine.
 	maxDeferral time.Duration
-	// missedHeartbeat is how long a follower that has not agreed to sleep waits for an overdue heartbeat before it
-	// requests one. A few heartbeats may be lost or late without causing more messages.
+	// missedHeartbeat is how long a follower waits for an overdue heartbeat before it requests one, unless it has
+	// agreed that the idle group stops its heartbeats. The wait is long enough that a few lost or late heartbeats cause
+	// no extra messages.
 	missedHeartbeat time.Duration
-	// probe is the longest interval between a sleeping leader's heartbeats to a follower that is down.
+	// probe is the longest interval at which the leader of an idle group, which otherwise sends no heartbeats, tries to
+	// reach a follower that is down.
 	probe time.Duration
 }
 
@@ -336,7 +351,8 @@ func newTimes(o *Options) times {
 // backoff doubles a wait with each consecutive failure. The zero value means no failures.
 type backoff struct{ failures uint }
 
-// maxDoublings bounds a backoff, so that the group notices within minutes that an obstacle is gone.
+// maxDoublings caps the exponential backoff, so that a retry comes within minutes after the cause of the failures is
+// gone.
 const maxDoublings = 5
 
 func (b *backoff) fail() { b.failures = min(b.failures+1, maxDoublings) }

@@ -12,15 +12,14 @@ import (
 // This file is log compaction and the InstallSnapshot RPC (§7). The leader only names a snapshot,
 // and the follower fetches its chunks outside the core.
 
-// Compaction.
-
 // Saved reports that a snapshot of this member's own state is durable. The log may be compacted up
 // to it, except for entries that slow followers are likely to need (§7).
 func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	c.advance(now)
 	invariant.Check(meta.Last.Index <= c.applied, "a snapshot covers what is applied",
 		uint64(meta.Last.Index), uint64(c.applied))
-	if meta.Last.Index >= c.snapshot.Last.Index { // an equal index replaces a damaged snapshot
+	// Accept an equal index too, because the new snapshot may replace a damaged one.
+	if meta.Last.Index >= c.snapshot.Last.Index {
 		c.setSnapshot(meta)
 		for _, p := range c.peers() {
 			if k := &p.catchUp; k.awaitsSave && p.State == replicator.Snapshot && !meta.Mark {
@@ -44,12 +43,13 @@ func (c *Core) setSnapshot(meta raft.SnapshotMeta) {
 // Covered returns the last index of the newest snapshot.
 func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 
-// compact removes the entries that the newest snapshot covers. It keeps the trailing entries, and the entries after
-// any snapshot that a peer is still installing, so that the peer won't need another snapshot. A stuck or slow peer
-// must not fill this disk, so at most CatchUpBytes are kept for it. On a full disk nothing is kept.
+// compact removes the entries that the newest snapshot covers, except for the last Options.TrailingEntries. It also
+// keeps the entries that a peer will need after installing a snapshot, so that the peer won't need a second one. Those
+// are limited to Options.CatchUpBytes, so that a slow peer can't fill this disk. On a full disk, neither exception
+// applies.
 func (c *Core) compact() {
-	// Don't compact beyond the applied index. The newest snapshot may be one that was installed after the log had
-	// passed it, and then the state machine still needs entries that the snapshot covers.
+	// Don't compact beyond the applied index. If a snapshot from the leader arrived after the entries that it covers,
+	// it is not restored, and the state machine still has to apply those entries.
 	to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)
 	older := c.compactableForOlder(to)
 	tail := to - min(to, raft.Index(c.o.TrailingEntries))
@@ -68,8 +68,8 @@ func (c *Core) compact() {
 	}
 }
 
-// compactableForOlder returns the highest index, at most to, up to which the log can be compacted while the older
-// snapshots stay usable.
+// compactableForOlder lowers the given compaction index, so that the log keeps the entries needed to recover from the
+// older snapshots.
 func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	if len(c.olderSnapshots) == 0 {
 		return to
@@ -81,11 +81,12 @@ func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	return oldest
 }
 
-// keepForInstalls returns the highest index up to which the log can be compacted without removing entries that a peer
-// needs after installing its snapshot. The result is at most the argument to. A peer's entries are kept until the peer
-// reaches the trailing entries, which begin after the index tail.
+// keepForInstalls lowers the given compaction index, so that the log keeps the entries that peers need after installing
+// a snapshot. A peer stops holding back compaction once its match index reaches the parameter tail, because later
+// entries are kept anyway.
 func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
-	least := raft.Index(0) // CatchUpBytes forces compaction up to here
+	// Entries up to this index are compacted even if a peer needs them, to stay within Options.CatchUpBytes.
+	least := raft.Index(0)
 	if limit := c.o.CatchUpBytes; limit > 0 {
 		if c.o.CatchUpScales {
 			limit = max(limit, c.largestInstall())
@@ -106,8 +107,8 @@ func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 	return max(to, least)
 }
 
-// largestInstall returns the size of the largest snapshot from which a peer is catching up. A log
-// of that size is cheaper to send than another snapshot.
+// largestInstall returns the size of the largest snapshot sent to a peer that is still catching up. Keeping up to that
+// many bytes of log pays off, because they are cheaper to send than another snapshot.
 func (c *Core) largestInstall() (bytes int64) {
 	for _, p := range c.peers() {
 		if p.CatchingUp {
@@ -117,11 +118,11 @@ func (c *Core) largestInstall() (bytes int64) {
 	return bytes
 }
 
-// The leader's side of an install.
+// The following functions run on the leader, and make a follower install a snapshot.
 
-// startInstall tells a follower that needs compacted entries to install the newest snapshot, which the follower then
-// fetches in chunks. The follower waits for the next snapshot if there is none, or if the newest has an earlier life
-// ID or a diverged state.
+// startInstall tells a follower that needs compacted entries to download and install the newest snapshot. If there is
+// no suitable snapshot, the follower must wait for the next one. A snapshot is unsuitable if it predates a change of
+// the group's identity, or may contain state that diverged from the other members'.
 func (c *Core) startInstall(p *follower) {
 	if !c.mayBeSentState(p) {
 		return
@@ -146,15 +147,16 @@ func (c *Core) repeatInstall(p *follower) {
 		return
 	}
 	if c.replacesInstall(p) && c.stuck(p) {
-		p.Install(c.now, c.snapshot) // the log after the old snapshot may be compacted
+		// Switch the stuck follower to the newest snapshot, because the entries after the old one may be compacted.
+		p.Install(c.now, c.snapshot)
 	}
 	p.InstallSent(c.now)
 	c.send(p.ID, &message.InstallSnapshot{Meta: p.Installing})
 }
 
-// replacesInstall reports whether a follower should switch from the snapshot that it is installing to the newest one.
-// A metadata-only snapshot (Mark) would require saving the state again, so it is chosen only if the log after the
-// older snapshot is gone.
+// replacesInstall reports whether a follower should abandon the snapshot that it is installing for a newer one. If the
+// newer snapshot has only metadata, the leader would first have to save its state again. In that case the follower
+// switches only if the entries after its snapshot are compacted.
 func (c *Core) replacesInstall(p *follower) bool {
 	old := p.Installing.Last.Index
 	return c.snapshot.Last.Index > old && (!c.snapshot.Mark || old+1 < c.tail.First())
@@ -166,7 +168,8 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	if p == nil {
 		return
 	}
-	if b.Failed && b.Last == c.snapshot.Last { // the snapshot is damaged, or has only metadata
+	// Take a new snapshot if the follower could not fetch the newest one, which is then damaged or has only metadata.
+	if b.Failed && b.Last == c.snapshot.Last {
 		c.saveFor(p)
 	}
 	switch {
@@ -187,7 +190,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	}
 }
 
-// The follower's side.
+// The following functions run on a follower that installs a snapshot.
 
 // onInstallSnapshot begins to install the snapshot that the leader names, or reports the progress.
 func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
@@ -209,9 +212,9 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		p, _ := m.Configuration.Peer(from)
 		addr = p.Addr
 	}
-	// The install waits until the term is durable, for the reason given at dispatchCommitted. It also waits while the
-	// disk hangs, because the leader sends more entries after each install, and those entries would pile up in memory.
-	// The leader will repeat its InstallSnapshot.
+	// Don't start the install until the current term is durable, or a crash could leave the snapshot on disk with an
+	// earlier term (see dispatchCommitted). Don't start while the disk hangs either, because the entries that follow
+	// each install would pile up in memory. The leader will repeat its InstallSnapshot.
 	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
@@ -224,8 +227,8 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	c.installWorked = false
 }
 
-// answerInstalled tells the leader that this member has every entry that a snapshot covers. Committed entries match
-// the log of every leader (§5.4).
+// answerInstalled tells the leader that this member has every entry that a snapshot covers. It reports the commit index
+// as the match index, because committed entries match the log of every leader (§5.4).
 func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
 	match := c.box.Commit()
 	reply := &message.InstallSnapshotReply{Last: last, Done: true, Match: match}
@@ -236,8 +239,8 @@ func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
 	}
 }
 
-// InstallProgress reports how many bytes of the snapshot have been received so far. The host also
-// calls it, with the same number, while it works on the files of the snapshot.
+// InstallProgress records how many bytes of the snapshot have been received so far. The caller repeats the call with an
+// unchanged count while it processes the snapshot's files, to show that the install is not stuck.
 func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) {
 	c.advance(now)
 	if c.installing.Meta.Last == last {
@@ -245,12 +248,11 @@ func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) 
 	}
 }
 
-// Installed ends an [Install]: the snapshot is complete, verified, durable and published. If ok is
-// false it is not available, and the leader is asked to name another one.
+// Installed reports the result of an [Install]. If ok is true, the snapshot is verified, durable and visible in the
+// snapshot store. Otherwise it was unavailable, and this member asks the leader for another one.
 //
-// Invariant: the snapshot is published before the log is reset to it. A member can therefore restart after a crash at
-// any moment, because logmanager.NewTail resets a log that does not reach the newest snapshot. So the entries that
-// the snapshot covers may be acknowledged at once.
+// Invariant: the snapshot is in the store before the log is reset to it. After a crash between the two steps,
+// logmanager.NewTail finishes the reset. So the entries that the snapshot covers may be acknowledged at once.
 func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	c.advance(now)
 	from := c.installing.From
@@ -268,7 +270,8 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	}
 	if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {
 		c.compact()
-		return // replication has overtaken the snapshot
+		// Don't restore the snapshot, because its entries have meanwhile arrived through the log.
+		return
 	}
 	if term, ok := c.tail.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
 		invariant.Check(c.role != Leader, "a leader has everything that is committed (§5.4)",
@@ -286,7 +289,8 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	restore := meta
 	c.out.Restore = &restore
 	if (c.role == PreCandidate || c.role == Candidate) && !c.electable() {
-		c.setRole(Follower, "", nil) // the snapshot's configuration bars this member from leading
+		// Stop campaigning, because the configuration in the snapshot does not allow this member to lead.
+		c.setRole(Follower, "", nil)
 	}
 	if c.leader != "" && c.leader != c.o.ID {
 		c.answerInstalled(c.leader, meta.Last)

@@ -11,12 +11,11 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// The status is what a member tells operators and health checks about itself and its followers.
-// Package observe measures the progress, and this file feeds it. It also sends pings: empty
-// messages that test whether the streams of an idle group still work.
+// This file builds the status that a member reports to operators and health checks, and passes progress measurements to
+// package observe. The measurements reveal problems such as a follower that has stopped applying entries. The file also
+// sends pings, which are empty messages that test the connections of an idle group.
 //
-// Without it nobody could tell a healthy group from one whose follower has stopped applying. No
-// decision of the protocol depends on it.
+// The Raft protocol does not depend on any of this.
 
 // Status is a copy of what a member knows of itself and, while it leads, of the others.
 type Status struct {
@@ -26,11 +25,14 @@ type Status struct {
 	Incarnation uint64
 	// WasCurrent is set once the log has reached a leader's commit index since this member started.
 	WasCurrent bool
-	// ChecksUnknownPeer is set if an unknown peer has tried to lead since this member last heard from a leader.
+	// ChecksUnknownPeer is set if a peer that is not a known voter has tried to lead, and this member has asked the
+	// voters about it. Hearing from a leader clears it.
 	ChecksUnknownPeer bool
-	// AcceptedUnknown is the last unknown peer that was accepted without confirmation.
+	// AcceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
+	// that the peer is a voter.
 	AcceptedUnknown raft.PeerID
-	// Superseded is set if this member bootstrapped its group a second time, and then met the original group.
+	// Superseded is set if this member bootstrapped a duplicate of an existing group, and abandoned the duplicate after
+	// hearing from the original.
 	Superseded bool
 	// Relocated lists the members that answer at addresses other than the configured ones.
 	Relocated []raft.Peer
@@ -52,7 +54,8 @@ type Status struct {
 	// Installing is the snapshot being received from the leader, or zero. InstalledBytes of it have arrived.
 	Installing     raft.SnapshotMeta
 	InstalledBytes int64
-	// LacksState is set if the newest snapshot was damaged; see [Core.lacksState].
+	// LacksState is set if the state machine can't be rebuilt locally, because a snapshot is damaged and its entries
+	// are compacted; see [Core.lacksState].
 	LacksState bool
 	// Peers lists, on a leader, every peer that receives the log.
 	Peers []PeerStatus
@@ -65,15 +68,17 @@ type Status struct {
 	Transferring raft.PeerID
 	// NoVote lists the voters whose votes don't count now; see disk_identity.go.
 	NoVote []raft.PeerID
-	// Awaited lists the voters that the bootstrap election waits for.
+	// Awaited lists the voters whose answers the first election of a new or recovered group is still waiting for.
 	Awaited []raft.PeerID
 	// ConfigurationLost is set if Configuration may be outdated; see [Core.knowsConfiguration].
 	ConfigurationLost bool
-	// AwaitsAll is set if the bootstrap election needs all of Awaited, because too many other voters have no data.
+	// AwaitsAll is set if the group's first election can't succeed until every voter in Awaited answers. That happens
+	// if too many other voters have no data, because they may have lost a log that only an awaited voter still has.
 	AwaitsAll bool
 	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
 	MismatchedPeers []raft.PeerID
-	// Refused lists the first peers whose messages were refused. It must not be modified.
+	// Refused lists peers whose messages this member has rejected, up to a fixed number of peers. It must not be
+	// modified.
 	Refused []Refused
 	// Refusals counts all refused messages.
 	Refusals uint64
@@ -84,24 +89,30 @@ type Status struct {
 	CachedBytes int
 	// DiskFull is set if the log has no space for commands.
 	DiskFull bool
-	// Backlogged is set if DiskFull is due to entries that can't be compacted, not to the disk; see full_disk.go.
+	// Backlogged is set if DiskFull is reported because the group has reached its limit of uncompacted entries, rather
+	// than because the disk is out of space; see full_disk.go.
 	Backlogged bool
-	Asleep     bool // see [Core.Asleep]
-	// LeaderLive is set if the leader's Host is live, so that no election timer runs.
+	// Asleep is set if this member is idle, and neither sends nor expects heartbeats; see [Core.Asleep].
+	Asleep bool
+	// LeaderLive is set while heartbeats between processes show that the leader's process is up. This member runs no
+	// election timer during that time.
 	LeaderLive bool
 
-	// Witness is zero unless this member is a witness.
+	// Witness is the size and limit of the log that this member keeps as a witness. It is zero on other members.
 	Witness message.WitnessLog
 	// Droppable is the last entry that a witness may discard.
 	Droppable raft.Index
-	// Checkpoint is the value that the host of a witness stores for the next start.
+	// Checkpoint records which entries a witness may discard. The caller saves it, and passes it in Options.Checkpoint
+	// after a restart.
 	Checkpoint WitnessCheckpoint
-	// WitnessRoom is known to the leader, and to the full voters that follow a leader of protocol revision 4.
+	// WitnessRoom says how much the group can write before the witness's log is full. It is set on the leader, and on
+	// non-witness voters whose leader supports protocol revision 4.
 	WitnessRoom message.WitnessRoom
 
 	// GivenUp is set if a forced recovery has stopped this member for good; see forced_recovery.go.
 	GivenUp bool
-	// RecoveredWithout is a voter that reports a forced recovery which excluded this member.
+	// RecoveredWithout is the ID of a voter, if any, which says that an operator has recovered the group from a lost
+	// quorum and left this member out.
 	RecoveredWithout raft.PeerID
 }
 
@@ -121,9 +132,11 @@ type PeerStatus struct {
 	DiskFull  bool
 	// Incarnation identifies the peer's data directory. It is 0 if unknown.
 	Incarnation uint64
-	// NoVote is set if the peer's vote does not count now.
+	// NoVote is set if the peer's vote does not currently count, for example because it has lost its disk and not yet
+	// caught up.
 	NoVote bool
-	// LostLog is set if the peer lacks entries that it acknowledged, and has no new incarnation yet.
+	// LostLog is set if the peer has lost entries that it acknowledged. It is cleared when the peer reacts by taking a
+	// new Incarnation (data directory ID).
 	LostLog bool
 
 	// Snapshot is the snapshot that the peer is installing. SnapshotBytes of it have arrived.
@@ -131,9 +144,10 @@ type PeerStatus struct {
 	SnapshotBytes int64
 	Hindrance     Hindrance
 
-	// Witness comes from the peer's last reply. It is zero unless the peer is a witness.
+	// Witness is the log size and limit that the peer last reported. It is zero unless the peer is a witness.
 	Witness message.WitnessLog
-	// Misfit is set if the peer is of the wrong kind or release. Hindrance has the details.
+	// Misfit is set if the peer runs as a witness but is configured as a full member, or the reverse, or if its release
+	// is too old for a group with a witness. The field Hindrance says which.
 	Misfit bool
 }
 
@@ -193,13 +207,12 @@ func (c *Core) Status() Status {
 	return s
 }
 
-// The summary, which tells whether a new status is worth building.
-
-// Summary is the part of a [Status] whose changes must be reported, and takes no allocation to build. While it is
-// stable and unchanged, only indexes, times and counts change in the status, so no event or log line is due.
+// Summary lets a caller detect important changes without building a whole [Status], which allocates. As long as the
+// Summary stays the same and its field Stable is set, only indexes, times and counts change in the Status, so there is
+// nothing to log or to publish as an event.
 type Summary struct {
-	// Stable is set if there is a leader, and the other fields show everything that is wrong or in progress.
-	// Otherwise all fields are zero.
+	// Stable is false if there is no leader, or if there is a problem or an operation that only the full [Status] can
+	// describe. All other fields are then zero.
 	Stable bool
 
 	Situation
@@ -211,12 +224,13 @@ type Summary struct {
 	Refused         int
 	AcceptedUnknown raft.PeerID
 	RolledBack      bool
-	// Silent and Absent have one bit for each of Status.Peers. Silent marks peers that have not replied for an
-	// election timeout, and Absent marks peers that are down, without which the group may sleep.
+	// Silent and Absent are bit sets, indexed like Status.Peers. Silent marks peers that have not replied for an
+	// election timeout. Absent marks peers known to be down, whose agreement an idle group does not need to stop its
+	// heartbeats.
 	Silent, Absent uint64
 }
 
-// Summary returns the summary of the present status.
+// Summary returns a cheap digest of the [Status], which callers compare to detect important changes.
 func (c *Core) Summary() Summary {
 	if !c.stable() {
 		return Summary{}
@@ -279,12 +293,13 @@ func (c *Core) SeesWrongClock() bool {
 	return agreed.OwnSkew() != 0 || agreed.LogAhead() != 0 && !c.o.Foreign
 }
 
-// Measuring progress for health checks.
+// The following code measures replication progress for health checks.
 
 // SilentAfter is the number of election timeouts without a reply after which a follower counts as down.
 const SilentAfter = 2
 
-// Observations is the progress that a member has seen under its present leader.
+// Observations holds a member's measurements for health checks, such as replication lag and clock skew. They cover the
+// time under the current leader.
 type Observations struct {
 	// Apply is how far this member's state machine lags behind the commit index.
 	Apply observe.Lag
@@ -294,30 +309,35 @@ type Observations struct {
 	// The remaining fields are set only on a leader. Commit is how far the commit index lags behind the log.
 	Commit observe.Lag
 	Peers  []PeerObservations // in the same order as Status.Peers
-	// Skew is how far this member's wall clock is ahead, or 0 if it is right.
+	// Skew is how far this member's wall clock is ahead of the time that the voters agree on. It is 0 if the difference
+	// is within the tolerance.
 	Skew time.Duration
-	// TimeAhead is how far the entries' timestamps are ahead of the clocks, or 0.
+	// TimeAhead is how far the timestamps of log entries lie in the future, judged by the voters' wall clocks, or 0.
 	TimeAhead time.Duration
 }
 
-// PeerObservations is the progress that a leader has seen of a follower since the follower was last silent.
+// PeerObservations holds a leader's measurements of one follower. They start afresh whenever the follower has been
+// unresponsive for a while.
 type PeerObservations struct {
-	// Applied is 0 if the follower reports no applied index. Apply and Forwards are then unknown.
+	// Applied is the follower's applied index, or 0 if it reports none. In that case the fields Apply and Forwards are
+	// meaningless.
 	Applied raft.Index
 	// Log is how far the follower's durable log lags behind the leader's.
 	Log observe.Lag
 	// Apply is how far the follower's state machine lags behind the commit index.
 	Apply observe.Lag
-	// Entries and Forwards describe the streams to and from the follower. Entries counts as working when the follower
-	// acknowledges new entries or a ping, and Forwards when commands or a ping arrive from the follower.
+	// Entries records when the follower last acknowledged new entries or a ping. Forwards records when forwarded
+	// commands or a ping last arrived from the follower.
 	Entries, Forwards observe.Stream
-	// Skew is how far the follower's wall clock is ahead. It is 0 if the clock is right or unknown.
+	// Skew is how far the follower's wall clock is ahead of the time that the voters agree on. It is 0 if the
+	// difference is unknown or within the tolerance.
 	Skew time.Duration
-	// Absent is set if the follower is down, so that its group may sleep without it.
+	// Absent is set if the follower is known to be down. An idle group may then stop its heartbeats without that
+	// follower's agreement.
 	Absent bool
-	// HostStalled is set if the shards or the disk of the follower's Host make no progress.
+	// HostStalled is set if the follower's process reports that its event loops or its disk are stuck.
 	HostStalled bool
-	// HostHasRoom is set if the follower's Host reports that its disk is not full.
+	// HostHasRoom is set if the follower's process is up, and reports that its disk is not full.
 	HostHasRoom bool
 }
 
@@ -369,12 +389,13 @@ func (c *Core) observeMessage(m *raft.Message) {
 	}
 }
 
-// observeFollower measures a follower that has answered a heartbeat.
+// observeFollower updates the lag measurements of a follower that has answered a heartbeat, and pings the follower if a
+// ping is due.
 func (c *Core) observeFollower(p *follower) {
 	seen, last := p.observed(c.now), c.tail.Last()
 	if c.hasVotingWitness() {
-		// The witness may have relayed the follower's entries, so only an AppendEntriesReply proves that this leader's
-		// stream works.
+		// Don't take a higher match index as proof that this leader's AppendEntries arrive, because the follower may
+		// have got the entries from the witness.
 		seen.Bypassed(p.Match)
 	}
 	seen.Measure(c.now, &p.Progress, c.observedLog())
@@ -384,7 +405,8 @@ func (c *Core) observeFollower(p *follower) {
 	}
 }
 
-// observeLink counts the pings between two Hosts as pings to and from a follower, and reports whether it did.
+// observeLink updates a follower's connection health from the pings that its process and this one exchange for all
+// their groups. It returns false if those pings can't be used for this follower.
 func (c *Core) observeLink(p *follower) bool {
 	if c.o.Links == nil || p.seen == nil || !p.support.live {
 		return false
@@ -397,7 +419,7 @@ func (c *Core) observeLink(p *follower) bool {
 	return true
 }
 
-// observeSleep is called when a turn finds this member asleep. It excludes the sleep from the lag measurements.
+// observeSleep keeps the time in which the group was idle, and sent no heartbeats, from counting as lag.
 func (c *Core) observeSleep() {
 	c.observer.In(c.term()).Skip(c.now)
 	for _, p := range c.peers() {
@@ -421,7 +443,7 @@ func (c *Core) observeLeadership() {
 	}
 }
 
-// Observations returns the progress that this member has seen.
+// Observations returns this member's current measurements of lag and clock skew, for health checks.
 func (c *Core) Observations() Observations {
 	var out Observations
 	if len(c.writes) > 0 {
@@ -453,20 +475,19 @@ func (c *Core) Observations() Observations {
 	return out
 }
 
-// Counting the records about peers.
-
-// Sizes counts the records that a member keeps about or for its peers. Each count has a bound that depends neither on
-// uptime nor on what peers send. The simulator checks those bounds.
+// Sizes holds the lengths of a member's internal lists that peers can cause to grow. The simulator checks that each
+// stays bounded, however long the member runs and whatever its peers send.
 type Sizes struct {
 	HeldMessages int // messages that wait for a write to become durable
 	Senders      int // members that have forwarded commands to this leader
-	Addresses    int // addresses that peers gave for themselves
-	Handovers    int
-	Leavers      int
-	Fetches      int
+	// Addresses counts the peer addresses that were learned from messages rather than from the configuration.
+	Addresses int
+	Handovers int
+	Leavers   int
+	Fetches   int
 }
 
-// Sizes returns the present counts.
+// Sizes returns the current lengths of the member's internal lists, so that tests can check that they stay bounded.
 func (c *Core) Sizes() Sizes {
 	s := Sizes{
 		HeldMessages: len(c.heldMessages), Addresses: c.addresses.Len(), Handovers: len(c.handovers),

@@ -19,20 +19,20 @@ import (
 // Without a witness, two machines could not survive the loss of either, and a third would have to store the whole
 // state.
 //
-// Votes and commits are the paper's. But where the paper lets any voter bring another up to date,
-// a witness can only send entries. So this has to hold:
+// Voting and committing work as in the paper. But a witness can't send a snapshot to a lagging voter, only entries. So
+// this invariant must hold:
 //
 //	Every majority has a full voter whose log reaches the beginning of the witness's.
 //
-// Then a majority whose longest log is the witness's elects it as an interim leader (interim_leader.go), and it sends
-// the missing entries and transfers leadership. Four decisions keep that true:
+// If the witness has the longest log of a majority, it can then be elected, send that voter the missing entries, and
+// transfer leadership to it (interim_leader.go). Four rules maintain the invariant:
 //
-//   - The witness compacts only what is droppable: stored by a full voter of every majority. It learns that from the
-//     leader, or from the voters themselves (witness_relay.go).
-//   - When it keeps more than its limit, the leader takes no commands.
-//   - There is one witness among the voters. So an entry that was committed without it is
-//     droppable, and it may skip what a snapshot covers.
-//   - The voters change only when the whole log is droppable among the new ones.
+//   - The witness compacts only droppable entries. An entry is droppable once every majority includes a full voter that
+//     has stored it. The witness learns that from the leader, or from the voters themselves (witness_relay.go).
+//   - When the witness's log reaches its size limit, the leader rejects new commands.
+//   - At most one voter is a witness. So an entry that was committed without the witness is droppable, and a lagging
+//     witness may skip the entries that a snapshot covers.
+//   - A membership change waits until the whole log is droppable under the new set of voters.
 //
 // Docs: docs/internals/decisions/0026-witnesses.md.
 
@@ -46,10 +46,11 @@ var (
 	errCannotSupply = errors.New("this leader has no state, and a voter needs entries or a snapshot that only another member can send")
 )
 
-// stateless reports whether this member has no state to serve calls from, or to pass on.
+// stateless reports whether this member has no application state, because it is a witness or has lost its snapshot.
+// Such a member can't serve clients or send snapshots.
 func (c *Core) stateless() bool { return c.o.Witness || c.lacksState() }
 
-// The witness's side.
+// The following functions mainly run on the witness itself.
 
 // checkKind returns an error if this member is started as a witness on a full member's data, because the state would
 // be lost. It also returns an error if it is started as a full member on a witness's data.
@@ -69,9 +70,9 @@ func (c *Core) checkKind() error {
 	return nil
 }
 
-// mistakenForFull reports whether this member is a witness whose leader may not know that. The witness then accepts no
-// entries, and so never catches up. That keeps any leader from making it a full voter, even a leader whose release
-// does not support witnesses.
+// mistakenForFull reports whether this member is a witness that its leader may take for a full member. Such a witness
+// rejects all entries. Since a member must catch up to be promoted, no leader can then make it a full voter, not even a
+// leader whose release predates witnesses.
 func (c *Core) mistakenForFull() bool {
 	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
 }
@@ -94,8 +95,8 @@ func (c *Core) raiseDroppable(i raft.Index) {
 	}
 }
 
-// compactable returns the highest index that this member may compact without stranding another member. Only a witness
-// has such a limit.
+// compactable returns the highest index that this member may compact. Only a witness is limited, because it can't send
+// a snapshot in place of entries that another voter still needs.
 func (c *Core) compactable() raft.Index {
 	if c.o.Witness {
 		return c.droppable
@@ -121,9 +122,9 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 
 // advanceWitness makes a leading witness transfer leadership as soon as a full voter can take over.
 //
-// It also handles any leader without state whose log no longer has the entries that a voter needs. If no voter can
-// take over, that leader steps down so that a member of the other kind can supply the voter. A witness can because it
-// keeps a longer log. A full voter can because it has a snapshot, even if it normally may not lead.
+// It also makes a leader step down if it has neither the entries nor a snapshot to bring a successor up to date. A
+// witness steps down for a full voter, which can send a snapshot even if it normally may not lead. A full voter that
+// has lost its snapshot steps down for the witness, which keeps a longer log.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.tail.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
@@ -146,10 +147,10 @@ func (c *Core) advanceWitness() {
 	}
 }
 
-// The leader's side.
+// The following functions run on the leader of a group that has a witness.
 
-// inEveryMajority returns the highest index that, in every possible majority of the voters, at least one full voter
-// has reached.
+// inEveryMajority returns the highest index i such that every majority of the voters includes a non-witness voter with
+// reached(id) >= i.
 func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) raft.Index {
 	conf := raft.Configuration{Voters: voters}
 	return ^ballotbox.Reached(&conf, func(id raft.PeerID) raft.Index {
@@ -181,15 +182,15 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	return c.storedInEveryMajority(c.stored) + 1
 }
 
-// addWitnessFields completes a heartbeat in a group with a witness. The witness is sent the first entry that it must
-// keep, and the full voters are sent the room that the witness has left.
+// addWitnessFields fills in the witness-related fields of a heartbeat. A heartbeat to the witness carries the first
+// index that it must keep. A heartbeat to another voter says how full the witness's log is.
 func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.KeepFrom = c.keepFrom(p.ID)
 	switch {
 	case c.revision() < envelope.Revision4 || !c.hasVotingWitness() || !c.configuration().IsVoter(p.ID):
 	case heartbeat.KeepFrom != 0:
-		// A witness that was down has missed the announcements of earlier terms. This leader can't compute those indexes
-		// again if a full voter has failed since.
+		// Never send a lower KeepFrom than in an earlier term. The witness may have been down and missed the earlier
+		// value, which can't be recomputed if a full voter has failed since.
 		c.droppable = max(c.droppable, heartbeat.KeepFrom-1)
 		heartbeat.KeepFrom = c.droppable + 1
 	case c.understands(p.ID, envelope.Revision4):
@@ -201,7 +202,8 @@ func (c *Core) hasVotingWitness() bool {
 	return slices.ContainsFunc(c.configuration().Voters, isWitness)
 }
 
-// witnessRoom returns the leader's view of the witness's log. A restore is checked against it on any full voter.
+// witnessRoom returns how full the witness's log is, according to the leader. Voters use it to check that a backup fits
+// in that log before they restore the backup.
 func (c *Core) witnessRoom() message.WitnessRoom {
 	if c.leading == nil {
 		return c.toldRoom
@@ -224,8 +226,8 @@ func (c *Core) witnessRoom() message.WitnessRoom {
 	return message.WitnessRoom{WitnessLog: log, Filling: log.Limit > 0 && inEveryMajority(voters, keepsUp) == 0}
 }
 
-// storedInEveryMajority returns the last committed entry that a witness may discard. The function stored returns how
-// far a full voter has stored the log.
+// storedInEveryMajority returns the highest committed index that at least one full voter in every majority has stored.
+// A witness may discard its log up to that index. The callback returns a voter's last stored index.
 func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
 	conf := c.configuration()
 	i := min(c.box.Commit(), inEveryMajority(conf.Voters, stored))
@@ -235,7 +237,8 @@ func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.I
 	return i
 }
 
-// intended looks up a peer in the configuration, or else in the target of the change in progress.
+// intended looks up a peer in the current configuration, or else in the configuration that a pending membership change
+// will produce.
 func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 	p, member := c.configuration().Peer(id)
 	if ch := c.leading.change; !member && ch != nil {
@@ -244,17 +247,18 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 	return p, member
 }
 
-// noteWitnessLog records the log size that a witness reports. A witness that receives no entries can't learn the
-// commit index, so its report may include entries that it could discard. If it may discard all committed entries, the
-// size is recorded as 0, so that those entries don't block new commands.
+// noteWitnessLog records the log size that a witness reports, or 0 if the witness may discard all committed entries.
+// The reported size can be too high, because a witness that receives no entries does not learn the commit index. It
+// would then block new commands for no reason.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
 	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
 		p.witness.Bytes = 0
 	}
 }
 
-// witnessFull reports whether a witness has reported reaching its log limit. The witness still accepts entries in
-// flight, and configurations, so the voter that it waits for can be replaced.
+// witnessFull reports whether a witness has said that its log is at the size limit, which makes the leader reject new
+// commands. Entries in flight and membership changes still go through, so that an operator can replace the lagging
+// voter that caused the log to grow.
 func (c *Core) witnessFull() bool {
 	return slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		return p.witness.Full() && c.configuration().IsVoter(p.ID) &&
@@ -262,17 +266,19 @@ func (c *Core) witnessFull() bool {
 	})
 }
 
-// abortsRestore reports whether a command aborts the restore of a backup. Such a command is accepted even at the
-// witness's limit, because the lagging voter may need a snapshot, and none is taken during a restore.
+// abortsRestore reports whether a command aborts the restore of a backup. The leader accepts such a command even if the
+// witness's log is full. That log shrinks only when a lagging voter catches up, which may need a snapshot, and no
+// snapshot is taken until the restore ends.
 func abortsRestore(kind raft.EntryKind, data []byte) bool {
 	if kind != raft.EntryRestore {
 		return false
 	}
 	chunk, err := message.DecodeRestoreChunk(data)
-	return err == nil && chunk.Abandon && chunk.Number == 0 // other chunks with Abandon are padding, or belong to a trial restore
+	// Only chunk number 0 is a real abort. Abandon is also set on padding, and on the chunks of a test restore.
+	return err == nil && chunk.Abandon && chunk.Number == 0
 }
 
-// Changes of the membership.
+// The following functions handle membership changes that involve a witness.
 
 func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
 
@@ -299,7 +305,7 @@ func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 	return nil
 }
 
-// runsAsIntended reports whether a peer runs as a witness exactly if it is configured as one.
+// runsAsIntended reports whether a peer and the configuration agree on whether the peer is a witness.
 func (c *Core) runsAsIntended(p *follower) bool {
 	meant, member := c.intended(p.ID)
 	return !member || isWitness(meant) == (p.witness.Limit > 0)
@@ -312,8 +318,8 @@ func (c *Core) mayBeSentState(p *follower) bool {
 	return !isWitness(meant) || p.witness.Limit > 0
 }
 
-// memberMismatch returns why a peer's kind or release does not suit the configuration. It returns "" if they do, or
-// if the peer has not replied yet.
+// memberMismatch describes the problem if a peer runs as a witness but is configured as a full member, or the reverse,
+// or if its release is too old for a group with a witness. It returns "" otherwise, or if the peer has not replied yet.
 func (c *Core) memberMismatch(p *follower) Hindrance {
 	switch {
 	case p.AnsweredRound == 0:
@@ -331,12 +337,13 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 	return ""
 }
 
-// drains reports whether this member is a leader that delays commands until [Core.awaitFullVoters] succeeds.
+// drains reports whether this leader is delaying new commands, so that the full voters can catch up completely before a
+// membership change; see [Core.awaitFullVoters].
 func (c *Core) drains() bool {
 	return c.leading != nil && c.leading.change != nil && c.leading.change.drains
 }
 
-// resumeCommands accepts the commands that awaitFullVoters delayed, once that delay ends.
+// resumeCommands processes the queued commands once a membership change has stopped delaying them; see awaitFullVoters.
 func (c *Core) resumeCommands() {
 	if l := c.leading; l != nil {
 		drained := l.drained
@@ -347,10 +354,11 @@ func (c *Core) resumeCommands() {
 	}
 }
 
-// awaitFullVoters reports whether every majority of the new voters has a full voter with the whole log. That is
-// required if the new voters include a witness, which may have skipped or discarded any entry. Under load the full
-// voters might never have the whole log, so the leader delays new commands while enough of them are nearly caught up.
-// It returns an error if those voters make no progress.
+// awaitFullVoters reports whether a membership change may proceed. If the new voters include a witness, every majority
+// of them must first contain a full voter with the whole log, because the witness may lack any entry.
+//
+// Under constant load that might never happen. So once enough full voters are nearly caught up, the leader delays new
+// commands. awaitFullVoters returns an error if the lagging voters make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 	voters, last := ch.target.Voters, c.tail.Last().Index
 	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {

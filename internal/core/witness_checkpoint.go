@@ -5,22 +5,23 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WitnessCheckpoint is the knowledge that a witness can't regain after a restart while a full voter is down. Without
-// a checkpoint the witness would count its whole log toward its limit, and could stop the writes of the group.
+// WitnessCheckpoint records across restarts which entries a witness may discard. The witness can't learn that again
+// while a full voter is down. Without a checkpoint its whole log would count toward its size limit, and reaching the
+// limit stops the group's writes.
 //
-// The host stores [Status.Checkpoint] about once per election timeout, and passes it to the next start in
-// [Options.Checkpoint]. Nothing waits for that write: an old or missing checkpoint only makes the witness keep more.
+// The caller saves [Status.Checkpoint] about once per election timeout, and passes it in [Options.Checkpoint] after a
+// restart. Nothing waits for that write, because an old or missing checkpoint only makes the witness keep more entries.
 type WitnessCheckpoint struct {
-	// Incarnation identifies the log that the checkpoint describes.
+	// Incarnation is the random ID of the witness's data directory. A checkpoint from another directory is ignored.
 	Incarnation uint64
-	// Committed is a committed entry that is durable in that log.
+	// Committed identifies a committed entry that is durable in the witness's log.
 	Committed raft.LogID
 	// Droppable is the last entry that the witness may discard. It is at most Committed.Index.
 	Droppable raft.Index
 }
 
-// startCheckpoint returns the checkpoint that this witness was started with, or zero if the checkpoint does not
-// describe the current log. The log may have been replaced, or overwritten after a forced recovery.
+// startCheckpoint returns the checkpoint that this witness loaded at startup, or zero if it does not match the current
+// log. That happens if the log was replaced, or overwritten after an operator recovered the group from a lost quorum.
 func (c *Core) startCheckpoint() WitnessCheckpoint {
 	k := c.o.Checkpoint
 	if term, ok := c.tail.TermAt(k.Committed.Index); !ok || term != k.Committed.Term ||
@@ -30,15 +31,17 @@ func (c *Core) startCheckpoint() WitnessCheckpoint {
 	return k
 }
 
-// knownCommit returns the highest commit index that this witness has learned, before or after its start.
+// knownCommit returns the witness's commit index, or the one that it saved before restarting if that is higher.
 func (c *Core) knownCommit() raft.Index {
 	return max(c.box.Commit(), c.startCheckpoint().Committed.Index)
 }
 
-// knownDroppable returns the highest droppable index that this witness has learned, before or after its start.
+// knownDroppable returns the index up to which this witness may discard its log, taking into account the index that it
+// saved before restarting.
 func (c *Core) knownDroppable() raft.Index { return max(c.droppable, c.startCheckpoint().Droppable) }
 
-// checkpoint returns the checkpoint to store now. It is zero on a full member.
+// checkpoint returns the indexes that a witness should save for its next restart. It returns zero if this member is not
+// a witness.
 func (c *Core) checkpoint() WitnessCheckpoint {
 	if !c.o.Witness || c.revision() < envelope.Revision4 {
 		return WitnessCheckpoint{}

@@ -9,15 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness relays committed entries to the full voters that its leader can't reach, and finds out by itself which
-// entries it may discard. Without this, one cut link between two sites would fill the witness and stop all writes, and
-// the entries that the witness kept during one voter's outage would still use up its limit during another voter's
-// outage.
+// A witness relays committed entries to the full (non-witness) voters that the leader can't reach. It also works out by
+// itself which entries it may discard. Otherwise one broken link could fill the witness's log, which stops all writes.
+// And entries kept during one voter's outage would still take up space during another voter's outage.
 //
-// The leader takes no part, so it may run an earlier release. Relaying changes no commit, vote, read or lease: a Relay
-// has only entries that are committed already, and the voter does not take it as a sign of a leader. A Relay does carry
-// the witness's term, which is at least the term in which its entries were committed. So every leader that the voter
-// can follow from then on has those entries (§5.4).
+// The leader is not involved, so it may run an earlier release. Relaying does not affect commits, votes, reads or
+// leases, because a Relay message has only committed entries, and does not count as contact with a leader. The message
+// does carry the witness's term, which is at least the term in which the entries were committed. So every leader that
+// the voter can follow afterwards has those entries (§5.4).
 //
 // Normally the leader tells the witness which entries it may discard (see witness.go). The witness may also discard an
 // entry on either of two proofs:
@@ -39,21 +38,25 @@ type relay struct {
 	// committedAtElection is the commit index that this witness had when it last became the leader.
 	committedAtElection raft.Index
 
-	// lacked is used on a full voter. It is the last entry that was already committed when it was added to the log.
+	// lacked is the last entry that this full voter received only after the group had committed it. The voter reports
+	// it to the witness, as proof that the entry now has one more copy than its commit needed.
 	lacked raft.Index
 }
 
-// stall is a period in which the witness keeps committed entries, and the leader allows it to discard no more.
+// stall tracks a period in which the witness can't compact committed entries, because the leader has stopped advancing
+// the first index that the witness must keep.
 type stall struct {
-	// The stall ends when the leader announces an index above keepFrom. Relaying raises keepFrom, because a leader whose
-	// heartbeats still reach the voter sees the relayed entries as progress.
+	// keepFrom is the value that Heartbeat.KeepFrom must exceed to show that the leader's replication works again. The
+	// witness raises it past the entries that it relays itself, because those can advance Heartbeat.KeepFrom too.
 	keepFrom raft.Index
 	// pollAt is when the witness next asks the full voters what they have stored.
 	pollAt time.Duration
-	// recent is the commit index at the last poll or, before the first poll, at the start of the stall.
+	// recent is the commit index at the time when the witness last polled the voters. Before the first poll, it is the
+	// commit index at which compaction stopped advancing.
 	recent raft.Index
-	// overdue is a commit index that is at least an election timeout old, so a voter that lacks it is not being served
-	// by the leader. It is 0 until the first poll, and the witness relays nothing before then.
+	// overdue is the commit index as of at least one election timeout ago. A voter that is still behind it is evidently
+	// not getting entries from the leader. It is 0 until the witness first polls the voters, and nothing is relayed
+	// until then.
 	overdue raft.Index
 }
 
@@ -67,7 +70,7 @@ type relayed struct {
 	// window is how many batches may be in flight. It is 0 from a suspected loss until the voter's next reply. It then
 	// grows with each confirmed batch, so that a slow link is not flooded with repeated batches.
 	window int
-	// storedAtPoll is the value of Stored when the last poll was sent.
+	// storedAtPoll is the last index that the voter had confirmed when the witness last polled it.
 	storedAtPoll raft.Index
 }
 
@@ -88,24 +91,25 @@ func (v *relayed) hasRoom(maxBytes int) bool {
 	return len(v.inflight) < v.window && bytes < maxBytes
 }
 
-// record stores a reply, and releases the batches that the reply confirms.
+// record stores the voter's reply, removes the acknowledged batches from v.inflight, and grows the send window.
 func (v *relayed) record(b *message.RelayReply, maxWindow int) {
 	before := len(v.inflight)
 	v.inflight = slices.DeleteFunc(v.inflight, func(batch span) bool { return batch.last <= b.Stored })
 	v.RelayReply, v.window = *b, min(max(v.window, 1)+before-len(v.inflight), maxWindow)
 }
 
-// The witness's side.
+// The following functions run on the witness, which sends the relayed entries.
 
-// relays reports whether this member is a witness that may send a Relay. The witness must be following a leader. Its
-// Relay then carries that leader's term, and so can't depose a current leader.
+// relays reports whether this member is a witness that may pass committed entries on to other voters. It may do so only
+// while it follows a leader, so that its messages carry that leader's term and can't depose it.
 func (c *Core) relays() bool {
 	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
 		c.configuration().IsVoter(c.o.ID)
 }
 
-// watchStall is called for each heartbeat that a witness receives. keepFrom is the first entry that the leader wants
-// the witness to keep. While keepFrom does not advance, the witness polls the full voters once per election timeout.
+// watchStall runs for each heartbeat that a witness receives. keepFrom is the first entry that the leader wants the
+// witness to keep. If keepFrom stops advancing, a voter may be cut off from the leader, so the witness asks the full
+// voters for their progress once per election timeout.
 func (c *Core) watchStall(keepFrom raft.Index) {
 	s, commit := &c.relay.stall, c.box.Commit()
 	switch {
@@ -119,8 +123,8 @@ func (c *Core) watchStall(keepFrom raft.Index) {
 	}
 }
 
-// pollFullVoters asks each full voter what it has stored. If a voter has confirmed nothing since the last poll, its
-// batches in flight count as lost, and its next reply shows where to resume.
+// pollFullVoters asks each full voter how much of the log it has stored. If a voter has made no progress since the last
+// poll, the witness assumes that the entries sent to it were lost, and resumes from the voter's next reply.
 func (c *Core) pollFullVoters() {
 	conf, r := c.configuration(), &c.relay
 	r.voters = slices.DeleteFunc(r.voters, func(v relayed) bool { return !conf.IsVoter(v.id) })
@@ -157,8 +161,9 @@ func (c *Core) relayedVoter(id raft.PeerID) *relayed {
 	return nil
 }
 
-// awaitsRelay reports whether the witness should send a voter its next batch now. A voter needs a leader's snapshot
-// instead if it is behind the witness's first entry, or would have to replay entries with an earlier life ID.
+// awaitsRelay reports whether the witness should send a voter more entries now. It returns false if the voter needs a
+// snapshot from a leader instead, because its missing entries are compacted or predate a change of the group's
+// identity.
 func (c *Core) awaitsRelay(v *relayed) bool {
 	overdue, sent := c.relay.stall.overdue, v.sent()
 	unserved := v.Stored < overdue || v.Stored == v.Lacked
@@ -167,7 +172,8 @@ func (c *Core) awaitsRelay(v *relayed) bool {
 		sent >= max(c.tail.First()-1, c.earlierLifeEnd())
 }
 
-// relayEntries sends the batches that are due. The first begins after the voter's commit index, where the logs match.
+// relayEntries sends committed entries from this witness to the voters that don't get them from the leader. It starts
+// after each voter's commit index, up to which the logs are sure to match.
 func (c *Core) relayEntries() {
 	maxBytes := c.o.Replication.BatchBytes
 	for i := range c.relay.voters {
@@ -182,8 +188,8 @@ func (c *Core) relayEntries() {
 	}
 }
 
-// relayBatch sends entries to a voter, if they are committed and the voter is waiting for them. Entries that were read
-// from the disk may be outdated by now.
+// relayBatch sends entries from this witness to a voter, if they are committed and are the next ones that the voter
+// needs. That may have changed while the entries were read from disk.
 func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
 	v, last := c.relayedVoter(to), entries[len(entries)-1].Index
 	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.sent()+1 && last <= c.box.Commit() {
@@ -197,7 +203,8 @@ func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
 	}
 }
 
-// onRelayReply records what a full voter has stored, and discards the entries that this proves droppable.
+// onRelayReply records how much of the log a full voter has stored, and discards the entries that the witness therefore
+// no longer needs to keep.
 func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 	conf := c.configuration()
 	if !c.relays() || !conf.IsVoter(from) || b.Lacked > b.Stored {
@@ -218,16 +225,19 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 	}))
 }
 
-// otherDiskMayVote reports whether the vote of a voter may belong to a data directory other than the given
-// incarnation. If a committed configuration lists no directory for the voter, none can vote before it has caught up.
+// otherDiskMayVote reports whether the voter could still vote from a data directory other than the one identified by
+// incarnation, such as a lost disk that returns. It returns false if the committed configuration records no directory
+// for the voter, because any directory must then catch up before it votes.
 func (c *Core) otherDiskMayVote(id raft.PeerID, incarnation uint64) bool {
 	conf := c.configuration()
 	return !conf.Counts(id, incarnation) && (conf.Incarnation(id) != 0 || conf.Index > c.box.Commit())
 }
 
-// noteCaughtUp is called when a full voter has stored entry i, which it lacked when i was already committed. The
-// witness may then discard i, provided that the same data directory was a voter when i was committed. An entry of a
-// joint configuration proves nothing, because the new voters alone may have committed it.
+// noteCaughtUp is called when a full voter has stored entry i, which was committed without that voter. The new copy can
+// replace the witness's in the majority, so the witness discards the log up to i.
+//
+// This requires that the member was already a voter at index i, with the same data directory. It does not hold in a
+// joint configuration, where the new voters alone may have committed the entry.
 func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	then := c.tail.ConfigurationAt(i)
 	lost := c.baseLost && c.lacksState() && then.Index < c.tail.First()
@@ -237,16 +247,17 @@ func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	}
 }
 
-// noteRejection is called when a follower rejects this leader's entries. The follower has none of the leader's entries
-// after index hint. If it therefore lacks an entry that was committed before this witness was elected, noteRejection
-// records that entry.
+// noteRejection handles a rejected AppendEntries, whose hint is the last index at which the follower may match. If this
+// leader is a witness, it records whether the follower lacks entries that were committed before the election. The
+// witness may discard those entries once the follower has stored them.
 func (c *Core) noteRejection(p *follower, hint raft.Index) {
 	if i := c.relay.committedAtElection; hint < i {
 		p.lacked = i
 	}
 }
 
-// dropForCaughtUpFollowers discards the entries that this witness, as the leader, has supplied to a full voter.
+// dropForCaughtUpFollowers runs while a witness leads. It discards the entries that the witness kept for a lagging
+// voter, once that voter has stored them.
 func (c *Core) dropForCaughtUpFollowers() {
 	for _, p := range c.peers() {
 		if p.lacked > c.droppable && p.Match >= p.lacked && c.voteStatus(p.ID) == counts {
@@ -255,7 +266,7 @@ func (c *Core) dropForCaughtUpFollowers() {
 	}
 }
 
-// The full voter's side.
+// The following functions run on a full voter, which receives the relayed entries.
 
 // onRelay stores the committed entries that a witness passes on, and reports how far the log is stored.
 func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
@@ -267,21 +278,24 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case c.o.Witness || !c.founded() && firstPeersOnly.Less(c.tail.Last()) || !c.wellFormed(batch):
 		return
 	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
-		// The sender has another life ID, so its entries may differ from this log's despite equal terms and indexes.
+		// Ignore a sender from a different bootstrap of the group. Its entries may differ from this log's even where
+		// terms and indexes are equal.
 		return
 	case c.contradicts(c.leader, batch):
 		c.dropMessage(m.From, "it passes on entries that contradict committed ones")
 		return
 	}
-	// A leader has all committed entries. A candidate's log must stay as its vote requests describe it.
+	// Leaders and candidates ignore relayed entries. A leader already has all committed entries, and a candidate must
+	// not change the log that its vote requests describe.
 	if c.continuesLog(b) && c.role != Leader && c.role != Candidate {
 		c.acceptRelayed(b)
 	}
 	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.box.Commit(), Lacked: c.relay.lacked})
 }
 
-// continuesLog reports whether the entries of a Relay follow an entry of this log. The initial peer list has the same
-// term and index in every group, so a member that has no later entry also compares the origin.
+// continuesLog reports whether the entries that a witness has relayed connect to this member's log. Matching b.Prev is
+// not enough if the log has only the initial peer list, because that entry has the same term and index in every group.
+// In that case the checksums of the initial peers (Origin) must match too.
 func (c *Core) continuesLog(b *message.Relay) bool {
 	switch term, ok := c.tail.TermAt(b.Prev.Index); {
 	case !ok || term != b.Prev.Term:
@@ -295,15 +309,17 @@ func (c *Core) continuesLog(b *message.Relay) bool {
 	return err == nil && first.Origin == c.configuration().Origin
 }
 
-// noteLacked is called when a leader has supplied the committed entries up to i, to a log that ended at lastBefore. A
-// rolled-back member reports nothing, because it may have helped to commit those entries before it lost them.
+// noteLacked records that the entries after lastBefore, up to i, were committed before this member received them. The
+// witness uses that fact to discard them. A member that has lost acknowledged entries records nothing, because it may
+// have helped to commit these entries before the loss.
 func (c *Core) noteLacked(lastBefore, i raft.Index) {
 	if i > lastBefore && !c.o.Witness && !c.rolledBack && c.hasVotingWitness() {
 		c.relay.lacked = i
 	}
 }
 
-// acceptRelayed appends and commits the entries of a Relay whose Prev is in the log.
+// acceptRelayed appends and commits the entries that a witness has sent. The caller has checked that b.Prev is in the
+// log.
 func (c *Core) acceptRelayed(b *message.Relay) {
 	firstNew := slices.IndexFunc(b.Entries, func(e raft.Entry) bool {
 		term, ok := c.tail.TermAt(e.Index)
@@ -320,6 +336,7 @@ func (c *Core) acceptRelayed(b *message.Relay) {
 	c.verified = max(c.verified, last)
 	c.learnCommit(last)
 	if c.role == PreCandidate && !c.electable() {
-		c.setRole(Follower, "", nil) // a relayed configuration bars this member from leading
+		// Stop campaigning, because a configuration among the new entries does not allow this member to lead.
+		c.setRole(Follower, "", nil)
 	}
 }
