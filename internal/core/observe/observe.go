@@ -1,11 +1,12 @@
-// Package observe records the progress that a member sees, for the verdict of package health. No
-// decision of the protocol depends on it.
+// Package observe measures replication progress for the health checks of package health. The Raft protocol does not
+// depend on these measurements.
 //
-// Heartbeats say nothing about the streams that carry entries and forwarded commands, and an idle
-// group does not use those. So once in an election timeout, each side sends a ping on its stream:
-// the leader an append without entries, which every Raft library answers, and a follower a batch
-// without sender and commands. Pings only follow heartbeats, so they keep no leader in office.
-// Hosts ping each other once for all their groups.
+// Entries and forwarded commands travel on other streams than heartbeats, so an idle group would not notice if those
+// streams broke. Each side therefore sends a ping once per election timeout. The leader's ping is an empty
+// AppendEntries, which every Raft library answers. A follower's ping is an empty batch of forwarded commands.
+//
+// Pings are triggered only by heartbeats, so they can't keep a leader in power once its heartbeats fail. Processes with
+// many groups (node.Host) exchange one ping for all their groups.
 package observe
 
 import (
@@ -39,12 +40,13 @@ func (s *Self) In(term raft.Term) *Self {
 	return s
 }
 
-// Follow measures a follower's state machine against its leader's commit index.
+// Follow records, on a follower, how far the applied index lags behind the leader's commit index.
 func (s *Self) Follow(now time.Duration, applied, commit raft.Index) {
 	s.apply.note(now, applied, commit)
 }
 
-// Lead measures a leader's commit index against its log, and its state machine against the commit index.
+// Lead records, on a leader, how far the commit index lags behind the last entry, and how far the applied index lags
+// behind the commit index.
 func (s *Self) Lead(now time.Duration, applied raft.Index, log Log) {
 	s.commit.note(now, log.Commit, log.Last)
 	if log.Current {
@@ -61,8 +63,8 @@ func (s *Self) TakePing(now, interval time.Duration) bool {
 	return true
 }
 
-// Skip excludes the time since the last measurement from the lags. The caller uses it when the member was idle for
-// that time.
+// Skip is called after the member was idle. It keeps the time since the last measurement from counting as time spent
+// lagging.
 func (s *Self) Skip(now time.Duration) {
 	s.apply.skip(now)
 	s.commit.skip(now)
@@ -79,7 +81,8 @@ func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 
 // Follower holds a leader's measurements of one follower.
 type Follower struct {
-	// bypassed is the index up to which the follower may have received the log through a snapshot or a witness.
+	// bypassed is the index up to which the follower may have caught up from a snapshot or a witness. Progress up to
+	// that index does not prove that the leader's AppendEntries arrive.
 	bypassed          raft.Index
 	log, apply        lagMeter
 	entries, forwards stream
@@ -98,7 +101,8 @@ func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
 // Forwarded records when commands or a ping arrived from the follower. It ignores a time of 0.
 func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 
-// Bypassed records that the follower may get the log up to i without the leader's stream for entries.
+// Bypassed records that the follower may reach index i through a snapshot or a witness. Progress up to i then does not
+// prove that the leader's AppendEntries arrive.
 func (f *Follower) Bypassed(i raft.Index) { f.bypassed = max(f.bypassed, i) }
 
 // Measure updates the lag of a follower's log and state machine. It is called after each heartbeat reply.
@@ -114,8 +118,8 @@ func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
 	}
 }
 
-// TakePing reports whether the leader should now ping the follower, which must have the whole log. If so, it schedules
-// the next ping.
+// TakePing reports whether a ping to the follower is due, and if so schedules the next one. Call it only for a follower
+// that has the whole log.
 func (f *Follower) TakePing(now, interval time.Duration) bool {
 	if now < f.pingAt || f.entries.worked && now-f.entries.at < interval {
 		return false
@@ -124,7 +128,8 @@ func (f *Follower) TakePing(now, interval time.Duration) bool {
 	return true
 }
 
-// Skip excludes the idle time since the last measurement from the follower's lags, like [Self.Skip].
+// Skip is called after the group was idle. It keeps the time since the last measurement from counting as time that the
+// follower spent lagging.
 func (f *Follower) Skip(now time.Duration) {
 	f.log.skip(now)
 	f.apply.skip(now)
@@ -133,12 +138,13 @@ func (f *Follower) Skip(now time.Duration) {
 // Lags returns the lag of the follower's durable log, and of its state machine.
 func (f *Follower) Lags() (log, apply Lag) { return f.log.Lag, f.apply.Lag }
 
-// Streams returns the state of the streams to and from the follower.
+// Streams reports when entries last reached the follower, and when forwarded commands last arrived from it. Pings count
+// for both.
 func (f *Follower) Streams(now time.Duration) (entries, forwards Stream) {
 	return Stream{f.entries.worked, now - f.entries.at}, Stream{f.forwards.worked, now - f.forwards.at}
 }
 
-// Stream is what is known of one direction between a leader and a follower.
+// Stream describes whether messages get through in one direction between a leader and a follower.
 type Stream struct {
 	Worked bool
 	// Quiet is the time since the stream last worked or, if it never has, since observation began.
