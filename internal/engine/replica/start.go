@@ -19,12 +19,13 @@ import (
 )
 
 const (
-	cacheBytes    = 4 << 20 // the size of the entries that are cached for slightly lagging followers
-	maxApplyBytes = 4 << 20 // the size of the entries that the applier may have at a time
+	cacheBytes = 4 << 20 // the size of the entries that are cached for slightly lagging followers
+	// maxApplyBytes limits the total size of the entries that are queued for the state machine.
+	maxApplyBytes = 4 << 20
 	maxReadGroups = 4096
 )
 
-// NewSole returns a standalone replica with a private Host. Pass it to [StartSole].
+// NewSole returns a standalone replica, which shares its [Host] with no other group. Start it with [StartSole].
 func NewSole(o Options, t Tuned) *Replica {
 	h := newHost(HostOptions{Transport: o.Transport, SnapshotBytesPerSecond: -1})
 	r := h.NewReplica(o, t)
@@ -104,14 +105,15 @@ func (r *Replica) openSnapshots(dir datadir.Dir) error {
 // covered returns the last index of the newest undamaged snapshot. The log store calls covered if it finds damage while
 // opening the log, because damage to the entries up to that index can be ignored.
 func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
-	if id != r.opts.Group || r.openSnapshots(dir) != nil { // openStores will return the error
+	// An error from opening the snapshot store can be dropped here, because openStores tries again and returns it.
+	if id != r.opts.Group || r.openSnapshots(dir) != nil {
 		return 0
 	}
 	return datadir.Covered(r.snapshots, r.opts.ID)
 }
 
-// closeStores waits for readers of the log, and closes the snapshot store unless it came with the options. The Host
-// closes the log.
+// closeStores waits for reads of the log to finish, and closes the snapshot store unless the user supplied it. The log
+// itself is closed by the [Host].
 func (r *Replica) closeStores() error {
 	r.storeInUse.Lock()
 	defer r.storeInUse.Unlock()
@@ -237,8 +239,8 @@ func (r *Replica) durable() bool {
 	return ok
 }
 
-// checkStateExists refuses to start a member that has lost its state, if no other member is known that could supply it.
-// No such member is known if no configuration is stored, and this member is the only initial voter.
+// checkStateExists returns an error if this member has lost its state, and knows of no peer to fetch it from. That is
+// the case if it has no stored configuration, and its options name it as the only voter.
 func (r *Replica) checkStateExists(s core.Status) error {
 	peers := r.opts.First.Voters
 	if !s.LacksState || s.Configuration.Index > 0 || len(peers) != 1 || peers[0].ID != r.opts.ID {
@@ -250,7 +252,7 @@ func (r *Replica) checkStateExists(s core.Status) error {
 		"gets the state from them", raft.ErrCorrupt, s.First-1)
 }
 
-// run starts the applier and the snapshotter, and schedules the member's first turn.
+// run starts the applier and the snapshotter, and schedules the first iteration of the member's event loop.
 func (l *loop) run(a *apply.Applier) {
 	r := l.replica
 	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try

@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// admitRestore returns an error if a backup of the given size would fill the witness's log. A witness keeps the
-// backup's chunks while a non-witness voter lacks them. With the witness's log full, the restore could not finish, and
-// the group would refuse all commands.
+// admitRestore returns an error if restoring a backup of the given size would fill the witness's log. The backup is
+// replicated as log entries, which the witness must keep while another voter lacks them. If that log filled up, the
+// restore could not finish, and the group would reject all commands.
 func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	v := r.currentView()
 	known := v.WitnessRoom.Limit > 0
@@ -21,8 +21,9 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	if !hasWitness || known && v.WitnessRoom.Fits(size) {
 		return nil
 	}
-	// The backup may fit only if the witness can discard chunks as they arrive. That depends on the other voters, so
-	// wait long enough to notice a voter that has just failed, and for the witness to report to a new leader.
+	// A backup that exceeds the witness's free log space can be restored only if the other voters keep up, so that the
+	// witness can compact as it goes. Wait before checking that, so that a voter that has just failed is noticed, and a
+	// new leader has heard from the witness.
 	select {
 	case <-time.After(2 * r.ElectionTimeout()):
 	case <-ctx.Done():
