@@ -35,22 +35,27 @@ type member struct {
 	// gone is set if the member never comes back.
 	gone bool
 
-	hostile *hostile // nil unless the machine is hostile
+	// hostile is set if this machine plays an attacker that sends false messages. Otherwise it is nil.
+	hostile *hostile
 	assurance
 
-	translator Translator // nil unless Config.Protocol is set
+	// translator converts messages to and from another Raft library's protocol. It is nil unless Config.Protocol is
+	// set.
+	translator Translator
 	// reportsNothing is set if the member speaks protocol revision 0, and so reports neither its applied index nor
 	// its wall clock. everReportedNothing is set if that was so at any start.
 	reportsNothing, everReportedNothing bool
 	// revision is the newest protocol revision that the member has spoken since its last start.
 	revision envelope.Revision
-	// keepsRelease is set if a restart neither adds nor removes the support for relaying.
+	// keepsRelease prevents simulated upgrades and downgrades at a restart, which would change whether the member
+	// supports relaying entries through a witness.
 	keepsRelease bool
 	// committedAtElection is the commit index that a witness had when it last became leader. It is 0 if the witness has
 	// not led since its start.
 	committedAtElection raft.Index
-	// checkpoint is the checkpoint on a witness's disk, and checkpointAt is when it was stored. The checkpoint outlasts
-	// the loss or rollback of the log, as it does if an operator replaces only a part of the data directory.
+	// checkpoint simulates a witness's checkpoint file, and checkpointAt is when it was written. It deliberately
+	// survives faults that erase or roll back the log, to model an operator who replaces only part of the data
+	// directory.
 	checkpoint   core.WitnessCheckpoint
 	checkpointAt time.Duration
 
@@ -74,10 +79,11 @@ type member struct {
 	// hung is set while the state machine does not return.
 	hung bool
 
-	// readers holds the local reads that began during a pause.
+	// readers holds the local reads that began while the member's process was paused. They run when it resumes.
 	readers []func()
 	tenure  decide.Tenure
-	// leaseDraw is a separate random stream for the draws that only seeds with leases make.
+	// leaseDraw is the source of random numbers for simulating leases. It is separate, so that enabling leases does not
+	// change a run's other random choices.
 	leaseDraw *swarm.Stream
 
 	// open holds the operations that have no outcome yet.
@@ -129,9 +135,9 @@ func (m *member) clock() time.Duration {
 	return m.offset + time.Duration(float64(m.awake())*m.rate)
 }
 
-// wallClock returns what the member's wall clock shows. It runs as fast as the monotonic clock, but in half of the
-// seeds it is set forward or back now and then. Depending on the seed, it may be off by milliseconds or by hours. In
-// seeds with leases, only injected faults set the clock; see clocks.go.
+// wallClock returns the time on the member's wall clock, which may be wrong by milliseconds or by hours. It advances at
+// the rate of the monotonic clock, but in half of the simulation runs it also jumps periodically. In runs with leases,
+// it jumps only through injected faults; see clocks.go.
 func (m *member) wallClock() time.Time {
 	if h := m.host; h != nil && m != h.timekeeper() {
 		return h.timekeeper().wallClock()
@@ -219,7 +225,8 @@ func (m *member) boot() {
 		m.cause = err
 		m.snapshots.Refuse(&stored, newest, err)
 		m.leaveSeat()
-		if !m.c.firing { // the cluster healed while the member was being restarted
+		// If fault injection ended during this restart, repair the member's snapshots and try again.
+		if !m.c.firing {
 			m.snapshots.Repair()
 			m.restartAfter(0)
 		}
@@ -271,8 +278,8 @@ func (m *member) options() core.Options {
 		o.Checkpoint = m.checkpoint
 	}
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	// NeverFounds keeps a member that bootstrapped alone from believing a hostile peer that poses as its original
-	// group.
+	// A member that bootstrapped alone abandons its group if a peer claims that the group already existed. Turn that
+	// off in runs with an attacker, who could fake the claim.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
 	return o
 }
@@ -301,7 +308,9 @@ func (m *member) send(msg *raft.Message) {
 	m.c.check(m.c.member(msg.To) != nil && msg.To != m.ID, "I18 non-members", "m%d sends to %q",
 		m.Index, msg.To)
 	if to == m {
-		to = nil // a hostile machine has claimed this member's address
+		// Drop a message that would loop back to its sender. That happens if a simulated attacker has announced the
+		// sender's address as its own.
+		to = nil
 	}
 	m.c.check(msg.From == m.ID && msg.Group == m.c.swarm.Limits.Group && msg.Cluster == "sim",
 		"I18 non-members", "m%d sends in the name of %q", m.Index, msg.From)
@@ -356,8 +365,8 @@ func (m *member) resume() {
 	m.readAwake()
 	held := m.deferred
 	m.deferred = nil
-	// A real loop that wakes up finds several full channels and reads them in any order. So pick one of three orders
-	// for the deferred events: as they arrived, shuffled, or after the deferred calls of users.
+	// After a pause, a real event loop finds several channels ready, and reads them in any order. To model that, run
+	// the queued events in one of three orders: as they arrived, shuffled, or after the queued user calls.
 	order := m.draw.Pick(3)
 	for i := len(held) - 1; i > 0; i-- {
 		if j := swarm.Scale(m.draw.Unit(), i+1); order == 1 {

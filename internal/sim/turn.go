@@ -9,22 +9,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// turn holds the inputs that have accumulated for a member's next turn.
+// turn holds the inputs for the next iteration of a member's event loop.
 type turn struct {
 	in     decide.Inputs[*op]
 	levels decide.Levels
 	// due is set once the timer has fired, which may be late.
 	due bool
 
-	// scheduled is set if a delayed turn is pending.
+	// scheduled is set if a delayed call to takeTurn is pending.
 	scheduled bool
 	// inputs counts the inputs since the last output, and received holds the messages among them.
 	inputs   int
 	received []*raft.Message
 }
 
-// arrived must be called after each addition to m.in and each change of m.levels. The member gets its turn at once
-// or, depending on the seed, a little later, so that several inputs share one turn.
+// arrived wakes the member's event loop. Call it after every change to the inputs, m.in and m.levels. The loop runs
+// either at once or after a short random delay, so that it sometimes handles several inputs together.
 func (m *member) arrived() {
 	linger, wait := m.draw.Chance(m.c.swarm.Linger), m.draw.Unit()
 	m.inputs++
@@ -40,10 +40,12 @@ func (m *member) arrived() {
 	}
 }
 
-// written replaces arrived when a write has become durable.
+// written is called when a disk write has become durable. It wakes the member only if the member is waiting for that
+// write.
 func (m *member) written() { m.arrivedIf(m.machine.Awaits.Written()) }
 
-// arrivedIf calls arrived if the member awaits the input. Otherwise the input waits for the next turn.
+// arrivedIf wakes the member's event loop for a new input if awaited is true. Otherwise the input stays queued until
+// the loop next runs.
 func (m *member) arrivedIf(awaited bool) {
 	if awaited {
 		m.arrived()
@@ -52,8 +54,8 @@ func (m *member) arrivedIf(awaited bool) {
 	m.inputs++
 }
 
-// input feeds all accumulated inputs to the member, calls f to add more inputs, and feeds those at once. So the
-// member's state can't change between f reading it and the member getting f's inputs.
+// input calls f, which inspects the member and queues inputs for it. Queued inputs are delivered both before and right
+// after the call, so that the member receives f's inputs in the state that f saw.
 func (m *member) input(f func()) {
 	m.feed()
 	f()
@@ -61,14 +63,14 @@ func (m *member) input(f func()) {
 	m.arrived()
 }
 
-// streamEvent reports what the transport has noticed about a peer.
+// streamEvent passes the member an event about its connection to a peer.
 func (m *member) streamEvent(input decide.StreamInput, peer *member) {
 	m.in.AddStreamEvent(input, peer.ID)
 	m.arrived()
 }
 
-// fetchFailed feeds a read error to the member at once. Unlike all other inputs, a read error can stop the member, so
-// it must not wait for the next turn.
+// fetchFailed delivers an error from reading the log to the member at once instead of queueing it, because it is the
+// only input that can stop the member.
 func (m *member) fetchFailed(f decide.Fetched) {
 	m.in.Fetched = append(m.in.Fetched, f)
 	if m.feed(); m.up() {
@@ -99,17 +101,20 @@ func (m *member) takeTurn() {
 	m.arm()
 }
 
-// dispatch ends a turn: it carries out all that the member wants done.
+// dispatch carries out the member's outputs, such as messages and disk writes, until there are none left.
 func (m *member) dispatch(now time.Duration, out *core.Output) {
 	outputs := 0
 	for ; m.machine.Dispatch(now, out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
-	if m.c.Seed%2 == 0 { // odd seeds skip this, because an extra Take could hide a defect
+	// Check for leftover output in only half of the runs. The check polls the member once more, which could itself hide
+	// a bug.
+	if m.c.Seed%2 == 0 {
 		m.checkDrained(now, out)
 	}
 	if outputs == 0 {
-		m.observe(out) // the status may have changed all the same
+		// Run the checkers even without output, because the member's status may have changed.
+		m.observe(out)
 	}
 	m.beginTenure()
 }
@@ -118,7 +123,8 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 func (m *member) checkDrained(now time.Duration, out *core.Output) {
 	deadline := m.machine.Deadline()
 	if deadline <= now {
-		return // the next turn follows at once
+		// Leftover output is fine here, because the member is due to run again immediately.
+		return
 	}
 	m.c.check(!m.machine.Dispatch(now, out) && m.machine.Deadline() >= deadline, "I33 convergence",
 		"m%d has ended its turn with work left", m.Index)
@@ -128,7 +134,8 @@ func (m *member) checkDrained(now time.Duration, out *core.Output) {
 func (m *member) observe(o *core.Output) {
 	before, out := m.Status, *o
 	out.Placed = slices.Clone(out.Placed)
-	for i := range out.Placed { // the history knows commands by their serial numbers
+	// Replace the proposal IDs with the serial numbers by which the checkers identify commands.
+	for i := range out.Placed {
 		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
 	}
 	committed := m.c.history.Members()

@@ -16,15 +16,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// drawsWitnesses reports whether the seed gets witnesses, as one in six does. Seeds with earlier releases or other
-// libraries get none, because the core refuses witnesses there.
+// drawsWitnesses reports whether this simulation run includes witnesses, as one in six does. Runs with members of
+// earlier releases or other Raft libraries never do, because such groups can't have witnesses.
 func (c *Cluster) drawsWitnesses() bool {
 	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil &&
 		!c.mixesReleases() && swarm.HasWitnesses(c.Seed)
 }
 
-// refusesCalls reports whether the member is a witness. If so, it refuses the operations before the member sees them,
-// as a witness's replica does.
+// refusesCalls fails the client operations with ErrNotLeader if the member is a witness, and reports whether it did. In
+// production, too, a witness rejects calls before they reach the core.
 func (m *member) refusesCalls(ops ...*op) bool {
 	if !m.Witness {
 		return false
@@ -40,8 +40,8 @@ func (c *Cluster) fullMembers() []*member {
 	return slices.DeleteFunc(c.group(), func(m *member) bool { return m.Witness })
 }
 
-// leaveToWitness keeps the leader's entries from most full voters for a while. Then the leader
-// crashes, and the witness may have the longest log.
+// leaveToWitness injects a fault that tends to leave the witness with the longest log. It blocks replication to most
+// full voters for a while, and then crashes the leader.
 func (c *Cluster) leaveToWitness(e *episode) {
 	l := c.leader()
 	if l == nil {
@@ -61,10 +61,10 @@ func (c *Cluster) leaveToWitness(e *episode) {
 	})
 }
 
-// The operator's changes in groups with witnesses.
+// The following functions simulate an operator who changes the membership of a group with witnesses.
 
-// withWitnesses replaces some of the operator's edits with edits that involve a witness. It sometimes declares a
-// witness as a full member, or the reverse.
+// withWitnesses randomly replaces a planned membership change with one that adds or replaces a witness or a full voter.
+// Sometimes it also simulates an operator's mistake, and declares a witness as a full member or the reverse.
 func (c *Cluster) withWitnesses(
 	draw *swarm.Stream, conf *raft.Configuration, edits []message.Edit,
 ) []message.Edit {
@@ -84,8 +84,8 @@ func (c *Cluster) withWitnesses(
 	return edits
 }
 
-// replacement returns the edits that add a witness or a full member, and remove a voter of the same kind if there is
-// one. It returns nil if no such machine is spare.
+// replacement returns a membership change that replaces a witness with a witness, or a full voter with a full voter. If
+// there is nobody to replace, the change only adds. It returns nil if no suitable machine is available.
 func (c *Cluster) replacement(
 	conf *raft.Configuration, witness bool, who, whom float64,
 ) []message.Edit {
@@ -101,7 +101,8 @@ func (c *Cluster) replacement(
 	return edits
 }
 
-// spares returns the machines of one kind that could be added.
+// spares returns the machines that could be added to conf: the witnesses if the flag is set, and otherwise the full
+// members.
 func (c *Cluster) spares(conf *raft.Configuration, witness bool) []raft.Peer {
 	return slices.DeleteFunc(c.peers(), func(p raft.Peer) bool {
 		_, member := conf.Peer(p.ID)
@@ -109,8 +110,8 @@ func (c *Cluster) spares(conf *raft.Configuration, witness bool) []raft.Peer {
 	})
 }
 
-// keepTwoFullVoters extends edits that would leave a witness with a single full voter. It adds another full voter, or
-// else removes the witness too.
+// keepTwoFullVoters fixes a membership change that would leave a witness with only one full voter, which is invalid. It
+// adds another full voter if one is available, and otherwise removes the witness too.
 func (c *Cluster) keepTwoFullVoters(conf *raft.Configuration, edits []message.Edit) []message.Edit {
 	at := slices.IndexFunc(conf.Voters, isWitness)
 	if _, err := message.ApplyEdits(conf, edits); err == nil || at < 0 {
@@ -130,8 +131,8 @@ func editOf(kind message.EditKind, p raft.Peer) message.Edit {
 
 func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
 
-// changeKind erases a member's data, and restarts a witness as a full member or the reverse. The member gets no
-// initial voters, because it would refuse options that contradict them.
+// changeKind erases a member's data, and restarts a witness as a full member or the reverse. It passes an empty initial
+// configuration, because the member would refuse to start with one that lists it in its old role.
 func (m *member) changeKind(e *episode) {
 	m.emptyAs(!m.Witness, raft.Configuration{}, e)
 }
@@ -178,8 +179,9 @@ func (m *member) saveCheckpoint() {
 	}
 }
 
-// witnessAtLimit reports whether a degraded group may refuse commands. Some majority must have no full voter that is
-// healthy or that the witness can supply, and the entries that those voters lack must have reached the witness's limit.
+// witnessAtLimit reports whether a full witness log excuses the group for rejecting commands. Two conditions must hold.
+// First, in some majority, every full voter is both unhealthy and unable to get entries from the witness. Second, the
+// entries that the witness must keep have reached its size limit.
 func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
 	full := func(id raft.PeerID) bool {
@@ -196,7 +198,7 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
-// getsRelayFrom reports whether w is a witness that must be able to relay entries to this full voter.
+// getsRelayFrom reports whether w is a witness, and nothing prevents it from relaying entries to the full voter m.
 func (m *member) getsRelayFrom(w *member) bool {
 	c, n := m.c, len(m.c.members)
 	linked := c.links[w.Index*n+m.Index].dead == [lanes]bool{} && c.links[m.Index*n+w.Index].dead == [lanes]bool{}
@@ -204,9 +206,9 @@ func (m *member) getsRelayFrom(w *member) bool {
 		m.Status.Configuration.IsVoter(w.ID) && m.Status.Last.Index+1 >= w.Status.First
 }
 
-// mustKeep returns the size of the entries that may count toward a witness's limit. These are the entries that the
-// full voters of some majority lack, and the entries that the witness did not know to be committed when it became
-// leader. Only a witness of an earlier release may count its whole log.
+// mustKeep returns how many bytes of log a witness is justified in keeping. It may keep an entry until every majority
+// has a full voter that stores the entry. If the witness has led, it may also keep all entries after its commit index
+// at that election. A witness of a release without relaying may keep its whole log.
 func (m *member) mustKeep() int {
 	h := m.c.history
 	if !m.knowsRelay() {
@@ -219,8 +221,8 @@ func (m *member) mustKeep() int {
 	return h.BytesAfter(m.Member, known)
 }
 
-// countWitnesses counts the witness events in a step. committed is the configuration that was committed before the
-// step.
+// countWitnesses updates the run's witness statistics, such as elections and compactions, after the member has produced
+// output o. The last parameter is the configuration that was committed before that output.
 func (m *member) countWitnesses(
 	before *core.Status, o *core.Output, committed *raft.Configuration,
 ) {

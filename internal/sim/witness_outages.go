@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In a seed with a witness, the liveness phase continues with three outages. After each, the witness must be able to
-// discard the entries that the full voters have. The checks compare indexes and not bytes, so they don't depend on
-// whether the seed can reach the witness's limit.
+// This file adds three outages to the end of each simulation run that has a witness. After each outage, the witness
+// must be able to discard the entries that the full voters have stored. The checks compare indexes, not bytes, so they
+// work even if the run writes too little to fill the witness's log.
 
-// lacksRelay reports whether a member that starts now speaks protocol revision 3, which has witnesses but no relaying.
-// In a third of the seeds with a witness, each start may upgrade or downgrade a member.
+// lacksRelay reports whether the member should start as an older release (protocol revision 3), whose witnesses can't
+// relay entries. In a third of the simulation runs with a witness, the release is chosen anew at each start.
 func (m *member) lacksRelay() bool {
 	c := m.c
 	if m.keepsRelease {
@@ -29,7 +29,8 @@ func (m *member) lacksRelay() bool {
 
 func (m *member) knowsRelay() bool { return m.revision >= envelope.Revision4 }
 
-// witnessOutages checks I79 in a group that has converged.
+// witnessOutages puts a healthy group through three outages. It checks that the witness sends full voters the entries
+// that they lack, and then discards those entries (I79 in docs/internals/INVARIANTS.md).
 func (c *Cluster) witnessOutages() {
 	for _, outage := range []func(witness *member, far []*member){
 		c.cutOffFromLeader, c.failInTurn, c.restartWithoutFarVoters,
@@ -43,9 +44,9 @@ func (c *Cluster) witnessOutages() {
 	}
 }
 
-// farVoters returns the witness and the far voters, which are as many full followers as the leader can lose without
-// losing its quorum. It returns nil if a voter is gone, or if losing the far voters would not force the witness to keep
-// entries for them.
+// farVoters returns the witness, and the voters that an outage should hit: as many non-witness followers as the leader
+// can lose while keeping its quorum. It returns nil if a voter is permanently down, or if the outage would not force
+// the witness to keep entries.
 func (c *Cluster) farVoters() (witness *member, far []*member) {
 	l, conf := c.leader(), c.history.Members()
 	id := witnessAmong(conf.Voters)
@@ -61,9 +62,9 @@ func (c *Cluster) farVoters() (witness *member, far []*member) {
 	return c.member(id), far
 }
 
-// cutOffFromLeader cuts the links between the leader and the far voters, in one direction or both, or only for entries.
-// Writes must go on. If the witness and one of those voters support relaying, the witness must relay the writes and
-// then discard them, whatever release the leader runs.
+// cutOffFromLeader cuts the links between the leader and the given followers, in one direction or both, or only for
+// entries. It checks that writes still commit. If the witness and one of those followers support relaying, the witness
+// must pass the writes on and then discard them, whatever release the leader runs.
 func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	l := c.leader()
 	kind := checkers.Mix(c.Seed^0xc07) % 4
@@ -89,9 +90,9 @@ func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	n.OldFollower += int(record.Bit(witness.knowsRelay() && !far[0].knowsRelay()))
 }
 
-// failInTurn commits a write while the far voters are down. Then the other full voters stop, and the far voters return.
-// The witness must send them the write and then discard it, although no leader has seen the write on enough voters.
-// In half of the seeds the witness restarts in between.
+// failInTurn commits a write while the given followers are down. It then stops the other full voters, and restarts
+// those followers. The witness must send them the write and then discard it, although no single leader has seen both
+// sets of voters store it. In half of the runs, the witness restarts between the outages.
 func (c *Cluster) failInTurn(witness *member, far []*member) {
 	if !c.suffice(func(m *member) bool { return m == witness || slices.Contains(far, m) }) {
 		return
@@ -107,7 +108,8 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 			m.crash(false, never)
 		}
 	}
-	c.runUntil(c.now + c.inFlightTime()) // the write must not reach the far voters from the stopped leader
+	// Let the stopped leader's messages drain, so that the restarted voters can get the write only from the witness.
+	c.runUntil(c.now + c.inFlightTime())
 	if witness.knowsRelay() && checkers.Mix(c.Seed^0xc4ec)%2 == 0 {
 		c.awaitCheckpoint(witness)
 		witness.crash(true, 0)
@@ -121,8 +123,8 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 	}
 }
 
-// restartWithoutFarVoters stops the whole group, and restarts all members but the far voters. No running member can
-// find out what the far voters have stored, so the witness must remember which entries it may discard.
+// restartWithoutFarVoters stops the whole group, and restarts all members except the given followers. Nobody can ask
+// those followers what they have stored, so this checks that the witness remembers which entries it may discard.
 func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
 	if !witness.knowsRelay() || !c.suffice(func(m *member) bool { return !slices.Contains(far, m) }) {
 		return
@@ -143,13 +145,14 @@ func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
 func (c *Cluster) awaitCheckpoint(witness *member) {
 	committed, droppable := witness.Status.Committed, witness.Status.Droppable
 	c.await("the witness stores a checkpoint", func() bool {
-		witness.saveCheckpoint() // an idle witness takes no turns
+		// Save explicitly, because the event loop that normally saves the checkpoint does not run on an idle witness.
+		witness.saveCheckpoint()
 		k := witness.checkpoint
 		return k.Committed.Index >= committed && k.Droppable >= droppable
 	}, c.now+c.convergenceBound())
 }
 
-// commitOne has a write acknowledged, and returns a commit index that covers it.
+// commitOne retries a client write until it succeeds, and returns a commit index that includes the write.
 func (c *Cluster) commitOne() raft.Index {
 	c.retryUntilAcked("a write is acknowledged during an outage", c.now+c.convergenceBound(), func() *op {
 		if l := c.leader(); l != nil {
