@@ -23,17 +23,20 @@ import (
 const (
 	// statefulSetVariable is "true" in the pods of deploy/chart.
 	statefulSetVariable = "JRAFT_STATEFULSET"
-	// ticketFile is the file in the data directory that stores the ticket for a statefulset.Permit.
+	// ticketFile is a file in the data directory. It stores the random token with which this pod claims the right to
+	// bootstrap the group; see statefulset.Permit.
 	ticketFile = "bootstrap-ticket"
 
-	// askPause is the delay before each request to Kubernetes. See statefulset.Facts for its minimum.
+	// askPause is the delay before each request to Kubernetes. It must be at least a second, the resolution of pod
+	// deletion times; see statefulset.Facts.
 	askPause = time.Second
-	// blindTime is how long a stopping pod waits for the first answer from Kubernetes. It is also how long the pod
-	// tolerates statefulset.ErrGone.
+	// blindTime is how long a terminating pod waits before it stops without coordinating with the other pods. It
+	// applies if Kubernetes has never answered, or keeps answering that the StatefulSet is gone.
 	blindTime = 15 * time.Second
-	// permitPause is the interval between checks of the bootstrap permit, once the group exists.
+	// permitPause is how often, once the group exists, a pod rechecks the ConfigMap that grants the right to bootstrap.
 	permitPause = 20 * time.Second
-	// replacePause is the interval at which the pods of a StatefulSet, taken together, look for broken pods.
+	// replacePause is the average time between checks for broken pods across the whole StatefulSet. Each pod waits this
+	// long times the number of ready pods.
 	replacePause = 3 * time.Second
 )
 
@@ -46,7 +49,8 @@ type kubernetes interface {
 	DeleteCommand(ordinals ...int) string
 }
 
-// pod carries out the decisions of package statefulset.
+// pod manages this process's life cycle in a Kubernetes StatefulSet: bootstrapping, stopping in order, and replacing
+// broken pods. Package statefulset makes the decisions.
 type pod struct {
 	kubernetes
 	log      *slog.Logger
@@ -56,15 +60,19 @@ type pod struct {
 	// Only the goroutine that stops the process uses the following fields.
 	facts statefulset.Facts
 	told  time.Time // when the pod was asked to stop
-	there time.Time // the last time that View did not return ErrGone
+	// there is the last time that a request for the StatefulSet did not fail with statefulset.ErrGone.
+	there time.Time
 }
 
-// openPod returns nil outside a StatefulSet. Otherwise it also returns options for the transport.
+// openPod sets up the Kubernetes integration, and returns it with the transport options that it needs. It returns nil
+// if the process does not run in a StatefulSet.
 func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
 	if is, _ := truthOf(os.Getenv(statefulSetVariable)); !is {
 		return nil, nil, nil
 	}
-	if c.Node.Witness { // all pods share their settings, and a witness never becomes ready
+	// Reject a witness. All pods share their settings, so all would be witnesses, and a witness never passes the
+	// readiness probe.
+	if c.Node.Witness {
 		return nil, nil, fmt.Errorf("service: a pod of the chart can't be a witness: run the witness "+
 			"outside the StatefulSet, without %s", statefulSetVariable)
 	}
@@ -93,9 +101,9 @@ func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	}
 }
 
-// bootstrap runs on pod 0, and bootstraps the group if the pod holds the permit or can claim it. A tool that replaces
-// the ConfigMap creates a new, unclaimed permit. So once the member runs, bootstrap keeps checking for a new permit,
-// and claims it.
+// bootstrap runs on pod 0, and bootstraps the group if the pod can claim the one-time permit, which is stored in a
+// ConfigMap. A deployment tool may later reset that ConfigMap. So while the member runs, this method keeps claiming any
+// fresh permit, to prevent a second bootstrap.
 func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	for logged := false; ; logged = true {
 		err := p.tryBootstrap(ctx, pilot.Bootstrap)
@@ -120,7 +128,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 		if err != nil {
 			return err
 		}
-		stored, _ := os.ReadFile(file) // without its ticket the pod does not bootstrap, which is safe
+		// Ignoring a read error is safe: at worst the pod can't prove its earlier claim, and does not bootstrap.
+		stored, _ := os.ReadFile(file)
 		switch permit.Next(string(stored)) {
 		case statefulset.Join:
 			return nil
@@ -131,8 +140,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 			}
 			return os.Remove(file)
 		case statefulset.Claim:
-			// Reuse a stored ticket, because an earlier claim with that ticket may have got no answer, and may still
-			// succeed.
+			// Generate a random token for the claim only if none is stored. An earlier request with the stored token
+			// may have timed out, and may still take effect.
 			if len(stored) == 0 {
 				stored = []byte(rand.Text())
 				err = writeFile(file, stored)
@@ -167,14 +176,16 @@ func (p *pod) replaceBroken(ctx context.Context) {
 	}
 }
 
-// awaitTurn returns when a pod that was told to stop is to shut down, or ctx ends.
+// awaitTurn is called after the stop signal. It blocks until the state of the other pods allows this pod to shut down,
+// or until ctx ends.
 func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
 	p.told, p.there = time.Now(), time.Now()
 	action := p.decideWhile(ctx, statefulset.Wait, pilot)
 	p.facts.Leaving = action == statefulset.Leave
 }
 
-// leave hands over the process's votes and replicas, if awaitTurn has decided that the pod leaves.
+// leave hands the process's votes and replicas over to other pods if a scale-down is removing this pod. Otherwise it
+// does nothing.
 func (p *pod) leave(r *running) {
 	if !p.facts.Leaving {
 		return
@@ -197,8 +208,8 @@ func (p *pod) leave(r *running) {
 	p.log.Info("service: this pod has left, and its volume is no longer needed")
 }
 
-// decideWhile polls Kubernetes until the decided action differs from same, and returns that action, or Stop when ctx
-// ends. While Kubernetes does not answer, it uses the last answer.
+// decideWhile polls Kubernetes for as long as statefulset.Decide returns the given action. It returns the first
+// different action, or Stop when ctx ends. While Kubernetes is unreachable, it decides from the last response.
 func (p *pod) decideWhile(
 	ctx context.Context, same statefulset.Action, pilot *autopilot.Pilot,
 ) statefulset.Action {
