@@ -46,27 +46,30 @@ type View struct {
 	Pods     map[int]Pod // by ordinal
 }
 
-// Facts holds the inputs of [Decide] for a pod that was asked to stop. The View must be taken at least a second after
-// that request, because deletion times are in whole seconds, and the View must show every pod that was deleted in the
-// same second.
+// Facts holds the inputs of [Decide] for a pod that was asked to stop. Fetch the View at least a second after the stop
+// request. Pods stop in the order of their deletion times, which are whole seconds, so an earlier View could miss a pod
+// that ties with this one.
 type Facts struct {
 	View
 	Steady  time.Duration // how long the set of ready pods has been unchanged
 	changed time.Time
 
-	Self    int
-	Voters  int // number of voters in each group
-	Members int // number of members of the group, or of the cluster's directory group
+	Self   int
+	Voters int // number of voters in each group
+	// Members is the size of the Raft group. In a cluster of many groups, it is the size of the group that stores the
+	// catalog.
+	Members int
 	// Trouble describes a problem that this member sees in another member, possibly before Kubernetes does.
 	Trouble string
-	// Needs is how much of its grace period the pod needs: the time since the stop signal, plus the longest graceful
-	// shutdown.
+	// Needs is how much of its termination grace period the pod could use up if it began to shut down now: the time
+	// since the stop signal, plus the longest graceful shutdown.
 	Needs time.Duration
-	// Leaving is true once the pod has begun to leave. It finishes leaving even if the set has grown again.
+	// Leaving is true once the pod has begun to give up its membership after a scale-down. It continues even if the
+	// StatefulSet is scaled up again.
 	Leaving bool
 }
 
-// See stores a new view, and updates Steady.
+// See stores a new view of the StatefulSet, and updates how long the set of ready pods has been unchanged.
 func (f *Facts) See(v View, now time.Time) {
 	if f.changed.IsZero() || !slices.Equal(f.Ready(), v.Ready()) {
 		f.changed = now
@@ -83,7 +86,7 @@ func (v View) Ready() []int {
 // Action is what a pod does next.
 type Action int
 
-// The actions.
+// These are the actions that [Decide] can choose for a pod that was asked to stop.
 const (
 	Stop  Action = iota // shut down gracefully, and stay a member
 	Wait                // keep serving, and decide again
@@ -92,16 +95,17 @@ const (
 
 // Decide returns the next action for a pod that was asked to stop, and the reason.
 //
-// Pods that remain members stop one at a time, in the order of their deletion, and only while all others are ready.
-// Pods that leave go first, and all at once, because a handover is safe at any time.
+// Pods that a scale-down removes go first, and all at once, because handing over their votes is always safe. Pods that
+// only restart stop one at a time, in the order of their deletion, and only while all other pods are ready.
 //
-// An unready pod may still have a vote that the others need, so it too waits until the others are ready. But the others
-// all wait for the unready pod, so it does not also wait for pods that were deleted earlier. Unready pods
-// that a rollout is replacing would wait for each other in vain, so they stop in the order of their deletion.
+// An unready pod also waits until all others are ready, because the quorum may still need its vote. Two exceptions
+// prevent deadlocks. An unready pod does not wait for ready pods that were deleted earlier, because they are waiting
+// for it. And if a rollout is replacing several unready pods, they stop in the order of their deletion instead of
+// waiting for each other to become ready.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
-	// Pods with an ordinal below stay remain members. At least f.Voters pods must remain, or some votes could not be
-	// handed over.
+	// Compute how many pods remain members. Keep at least f.Voters, or a leaving pod would have nobody to hand its vote
+	// to.
 	stay := max(f.Replicas, f.Voters)
 	switch {
 	case f.Replicas == 0:
@@ -139,7 +143,9 @@ func Decide(f *Facts) (_ Action, why string) {
 		return Wait, "a pod is gone without a handover, and has not been replaced yet"
 	case !self.Ready && f.Steady < patience:
 		return Wait, "this pod is not ready, and another one may have begun to stop"
-	case self.Ready && f.Trouble != "": // if this pod is unready, it probably causes the trouble itself
+	// Only a ready pod waits because of a problem that it sees in another member. An unready pod is probably the cause
+	// of that problem.
+	case self.Ready && f.Trouble != "":
 		return Wait, f.Trouble
 	}
 	return Stop, "all other pods are ready"
@@ -149,22 +155,31 @@ func Decide(f *Facts) (_ Action, why string) {
 // A pod claims the permit once, with a random ticket, and stores that ticket on its volume until the group exists. So a
 // group is bootstrapped only once, even if pods or volumes are lost later.
 type Permit struct {
-	Ticket   string // the ticket that has claimed the permit; empty if it is unclaimed
-	Withheld bool   // no claim is allowed, because the chart has found volumes or a ticket
+	// Ticket is the random token of the pod that has claimed the right to bootstrap. It is empty if no pod has.
+	Ticket string
+	// Withheld forbids new claims to bootstrap the group. The Helm chart sets it if it finds existing volumes or an
+	// earlier claim.
+	Withheld bool
 	version  string // the ConfigMap's resourceVersion
 }
 
-// Step is what a pod does about the bootstrap.
+// Step tells a starting pod whether to bootstrap the group, to claim the right to do so, or to join.
 type Step int
 
-// The steps.
+// These are the steps that [Permit.Next] can choose for a starting pod.
 const (
-	Join      Step = iota // wait for the group
-	Claim                 // store a ticket, try to claim the permit with it, and decide again
-	Bootstrap             // order the bootstrap, and remove the ticket once the group exists
+	// Join means that the pod must not bootstrap the group, and waits to join it.
+	Join Step = iota
+	// Claim means that the pod stores a random token on its volume, tries to write the token to the [Permit], and
+	// decides again.
+	Claim
+	// Bootstrap means that the pod holds the [Permit]. It bootstraps the group, and then deletes the token that proves
+	// its claim.
+	Bootstrap
 )
 
-// Next returns the next step for a pod whose volume stores the given ticket, which may be empty.
+// Next decides whether a pod may bootstrap the group. ticket is the random token that the pod stored when it tried to
+// claim the permit, or empty if it has none.
 func (p Permit) Next(ticket string) Step {
 	switch {
 	case p.Ticket == "" && !p.Withheld:

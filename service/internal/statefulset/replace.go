@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// broken returns the ordinals of the pods that have been unready for longer than an election explains, in order.
+// broken returns the sorted ordinals of the pods that have been unready for too long for a leader election to be the
+// cause.
 func (v View) broken(now time.Time) []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Pods)),
 		func(i int) bool { return !lasted(v.Pods[i].UnreadySince, now) })
@@ -14,15 +15,15 @@ func (v View) broken(now time.Time) []int {
 
 func lasted(since, now time.Time) bool { return !since.IsZero() && now.Sub(since) >= patience }
 
-// ToReplace returns the ordinals of the broken pods that must be deleted for a rollout to reach them.
+// ToReplace returns the ordinals of the broken (long unready) pods that must be deleted to unblock a rollout.
 //
-// Kubernetes replaces pods from the highest ordinal down, and waits until each new pod is ready. That never happens
-// while a majority is broken. With a single broken pod the rollout stalls too, because [Decide] lets no other pod stop.
-// So the pods that run delete the pods that are both broken and outdated, and Kubernetes recreates those
-// pods from the newest revision. A deleted pod that still runs waits for its turn as usual.
+// Kubernetes replaces pods from the highest ordinal down, and waits until each new pod is ready. No pod becomes ready
+// while a majority is broken. Even one broken pod stalls the rollout, because [Decide] lets no other pod stop. So the
+// running pods delete the broken pods of older revisions, and Kubernetes recreates them from the newest revision. A
+// deleted pod that is still running stops only when Decide allows it.
 //
-// The newest revision may itself be the broken one, and an outdated pod may yet recover. Therefore ToReplace picks only
-// one pod, until a pod of the newest revision has kept running for some time.
+// The newest revision may itself be faulty, and an old pod may still recover. So ToReplace picks only one pod, until a
+// pod of the newest revision has kept running for some time.
 func (v View) ToReplace(now time.Time) []int {
 	broken := slices.DeleteFunc(v.broken(now), func(i int) bool { return !v.Pods[i].Outdated })
 	var tried, proven bool
@@ -32,7 +33,8 @@ func (v View) ToReplace(now time.Time) []int {
 		}
 	}
 	if !proven {
-		// A missing pod is about to be created from the newest revision.
+		// Try the newest revision on only one pod. A missing pod counts as that attempt, because Kubernetes is about to
+		// create it from the newest revision.
 		if tried || len(v.Pods) < v.Replicas || len(broken) == 0 {
 			return nil
 		}
@@ -41,8 +43,8 @@ func (v View) ToReplace(now time.Time) []int {
 	return slices.DeleteFunc(broken, func(i int) bool { return !v.Pods[i].Deleted.IsZero() })
 }
 
-// ToReplaceByHand returns the ordinals of the broken pods that an operator is advised to stop without waiting. While
-// any pod is ready, the quorum may depend on the vote of a broken pod, so the advice names one pod at a time.
+// ToReplaceByHand returns the ordinals of the long-unready pods that an operator should be advised to delete. While any
+// pod is ready, it returns at most one, because the quorum may depend on the votes of unready pods.
 func (v View) ToReplaceByHand(now time.Time) []int {
 	broken := v.broken(now)
 	if len(broken) > 1 && len(v.Ready()) > 0 {
@@ -51,7 +53,8 @@ func (v View) ToReplaceByHand(now time.Time) []int {
 	return broken
 }
 
-// leastNeeded returns the ordinal of the pod that is least likely to be voting. The list must not be empty.
+// leastNeeded picks the pod that is least likely to contribute to a quorum: preferably one that is not running, and
+// next one that is unreachable. The list must not be empty.
 func (v View) leastNeeded(ordinals []int) int {
 	first := slices.IndexFunc(ordinals, func(i int) bool { return !v.Pods[i].runs() })
 	if first < 0 {

@@ -25,7 +25,8 @@ const (
 	// AccountDir is where Kubernetes puts the files of a pod's service account.
 	AccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-	maxPods        = 256 // the limit of a cluster's processes
+	// maxPods equals the maximum number of processes in a cluster.
+	maxPods        = 256
 	requestTime    = 5 * time.Second
 	maxAnswerBytes = 32 << 20
 
@@ -45,7 +46,7 @@ var (
 	errConflict = errors.New("409 Conflict")
 )
 
-// Set is a StatefulSet, as one of its pods reaches it. Its methods may be called concurrently.
+// Set is a Kubernetes API client for the StatefulSet to which this pod belongs. Its methods may be called concurrently.
 type Set struct {
 	Self int // the ordinal of this pod
 
@@ -92,8 +93,8 @@ func (s *Set) ordinal(pod string) (int, bool) {
 	return i, err == nil && i >= 0 && i < maxPods && pod == s.podName(i)
 }
 
-// Members returns the pods for whose host names a peer's certificate is valid. One certificate for
-// *.DOMAIN therefore serves any number of pods.
+// Members returns the member IDs that a TLS peer may use. The peer may act as any pod whose host name matches its
+// certificate, so all pods can share one wildcard certificate.
 func (s *Set) Members(state tls.ConnectionState) (ids []raft.PeerID, _ error) {
 	if len(state.VerifiedChains) == 0 {
 		return nil, errors.New("it is not verified")
@@ -188,15 +189,15 @@ func (s *Set) View(ctx context.Context) (View, error) {
 	return v, err
 }
 
-// namespaceIsDeleted reports whether the namespace is known to be deleted. Kubernetes then recreates no pod, but keeps
-// the StatefulSet until all pods are gone.
+// namespaceIsDeleted reports whether the namespace is known to be terminating. The StatefulSet does not show this: it
+// exists until all its pods are gone, although Kubernetes no longer recreates them.
 func (s *Set) namespaceIsDeleted(ctx context.Context) bool {
 	namespace, err := call[struct{ Metadata metadata }](ctx, s, http.MethodGet, "api", "", nil)
 	return err == nil && !namespace.Metadata.DeletionTimestamp.IsZero()
 }
 
-// targetRevision returns the revision that Kubernetes rolls out to all pods. It returns "" if Kubernetes has not yet
-// processed the last change, or if an operator has restricted the rollout.
+// targetRevision returns the revision that Kubernetes is rolling out to all pods. It returns "" if Kubernetes has not
+// yet processed the latest spec, or if a partition or the OnDelete strategy restricts the rollout.
 func (s *statefulSet) targetRevision() string {
 	strategy := s.Spec.UpdateStrategy
 	if s.Status.ObservedGeneration < s.Metadata.Generation || strategy.Type == "OnDelete" ||
@@ -249,7 +250,8 @@ func (s *Set) Delete(ctx context.Context, ordinal int, p Pod) (deleted bool, _ e
 	return err == nil, err
 }
 
-// DeleteCommand returns the command with which an operator replaces broken pods, without letting them wait for others.
+// DeleteCommand returns a kubectl command with which an operator can delete the given pods. Its short grace period
+// keeps them from delaying their shutdown until the other pods are ready.
 func (s *Set) DeleteCommand(ordinals ...int) string {
 	command := "kubectl delete pod --namespace " + s.namespace + " --grace-period=30"
 	for _, i := range ordinals {
@@ -277,7 +279,7 @@ func (s *Set) LookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 
 func (s *Set) permitPath() string { return "configmaps/" + s.name + "-bootstrap" }
 
-// Permit fetches the bootstrap permit. A missing ConfigMap counts as a withheld permit.
+// Permit fetches the ConfigMap that says which pod may bootstrap the group. If the ConfigMap is missing, no pod may.
 func (s *Set) Permit(ctx context.Context) (Permit, error) {
 	m, err := call[configMap](ctx, s, http.MethodGet, "api", s.permitPath(), nil)
 	if errors.Is(err, errNotFound) {
@@ -286,7 +288,8 @@ func (s *Set) Permit(ctx context.Context) (Permit, error) {
 	return Permit{m.Data.Ticket, m.Data.Withheld != "", m.Metadata.ResourceVersion}, err
 }
 
-// Claim enters a ticket in the permit. It fails if the permit has changed since it was read.
+// Claim takes the right to bootstrap the group, by writing the pod's random ticket to the permit's ConfigMap. It fails
+// if the ConfigMap has changed since p was read.
 func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 	var m configMap
 	m.Metadata.ResourceVersion, m.Data.Ticket = p.version, ticket
