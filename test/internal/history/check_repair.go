@@ -8,12 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// repairCrossesACut requires that a [Directed] system replaces the lost voters of its groups while one link stays cut,
-// provided that each group has a majority without that link.
+// repairCrossesACut names the property that a cluster ([Directed]) replaces lost voters even while one network link is
+// down, provided that each group has a majority without that link.
 const repairCrossesACut = "repair crosses a cut"
 
-// checkRepairCrossesACut begins the liveness phase. It ends all faults but a cut link, which usually leads to the
-// directory group's leader. If no voter is lost, it often destroys a machine, so that there is something to repair.
+// checkRepairCrossesACut checks that lost voters are replaced while one network link is down. It is the first of the
+// liveness checks. It ends all other faults, and often destroys a machine if there is nothing to repair. Then it cuts a
+// link, usually to the leader of the group that stores the cluster's catalog.
 func (r *run) checkRepairCrossesACut(d dice) {
 	r.endFaults()
 	silent := func() []*machine {
@@ -30,7 +31,8 @@ func (r *run) checkRepairCrossesACut(d dice) {
 		r.decommission(m, false)
 		r.add(m.Zone, d)
 	}
-	// Let elections and joins finish, but cut before a lost machine counts as dead.
+	// Wait for elections and joins to finish, but not so long that the cluster starts to replace a lost machine before
+	// the link is cut.
 	r.pause(DeadAfter/5 + d.upTo(DeadAfter/3))
 	if !r.cutDispensableLink(d) {
 		return
@@ -47,7 +49,8 @@ func (r *run) checkRepairCrossesACut(d dice) {
 	r.checkServed(filter(r.machines, (*machine).serves))
 }
 
-// cutDispensableLink cuts a link that no group needs for its majority, and reports whether it has found such a link.
+// cutDispensableLink cuts a network link between two machines, chosen so that every group keeps a majority. It returns
+// false if it finds no such link.
 func (r *run) cutDispensableLink(d dice) bool {
 	r.observe()
 	a, both := r.leaderOf(r.directory), d.oneIn(2)
@@ -60,7 +63,8 @@ func (r *run) cutDispensableLink(d dice) bool {
 		}
 		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(r.live()), needsLink)
 	})
-	// Prefer the leader of a group that needs a repair, because that repair has to cross the cut.
+	// For the link's other end, prefer the leader of a group that has lost a voter, so that the cut gets in the way of
+	// replacing that voter.
 	lost := func(p raft.Peer) bool { return r.machine(p.ID).gone }
 	leaders := filter(ends, func(m *machine) bool {
 		return slices.ContainsFunc(r.live(), func(g *group) bool {
@@ -78,13 +82,13 @@ func (r *run) cutDispensableLink(d dice) bool {
 	return true
 }
 
-// votes reports whether a machine is a voter of any group but the directory group.
+// votes reports whether a machine is a voter of any group, not counting the group that stores the cluster's catalog.
 func (r *run) votes(m *machine) bool {
 	return slices.ContainsFunc(r.live(), func(g *group) bool { return g.conf.IsVoter(m.ID) })
 }
 
-// crashLoopsEnd requires that a [Directed] system replaces the voters of a machine that keeps crashing, however quickly
-// the machine restarts, and that its verdict names the machine.
+// crashLoopsEnd names the property that a cluster ([Directed]) moves all voters off a machine that keeps crashing,
+// however quickly it restarts. The cluster's health report must also name the machine.
 const crashLoopsEnd = "a crash loop is replaced"
 
 // crashLoop kills and restarts a voter every few seconds, until the system has replaced and reported it.
@@ -96,7 +100,8 @@ func (r *run) crashLoop(d dice) bool {
 	if m == nil {
 		return false
 	}
-	// Each group gets a machine to move to. A new machine has the newest program, and no replica.
+	// Add a machine if there is no spare one, or during an upgrade, so that every group can replace the crashing voter.
+	// A new machine suits all groups, because it is empty and runs the newest version.
 	if len(filter(r.machines, (*machine).serves)) <= r.Voters || r.upgrading() {
 		r.add(pick(d, zones), d)
 	}
@@ -121,8 +126,8 @@ func (r *run) crashLoop(d dice) bool {
 	return true
 }
 
-// keepsCrashing reports whether a machine was in a crash loop at the given time or later. As in the manual, that means
-// three restarts, with no DeadAfter of undisturbed running between them or after them.
+// keepsCrashing reports whether a machine was in a crash loop at the given time or later. As the manual defines it, a
+// crash loop begins with three restarts in a row, and ends once the machine has stayed up for [DeadAfter].
 func (m *machine) keepsCrashing(since time.Time) bool {
 	return m.restarts >= 3 && m.changed.Add(DeadAfter).After(since)
 }
