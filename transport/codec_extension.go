@@ -10,23 +10,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The extension of a message carries the fields that were added after protocol revision 0. It has one list of numbers
-// for the envelope, and one for a binary body. A list is a uint8 length and that many bytes of varints. New fields
-// are added at the end of a list. A receiver ignores numbers that it does not know, and treats missing numbers as 0.
+// Message fields that were added after protocol revision 0 are encoded in a block called the extension. It has two
+// lists of numbers: one for the envelope, and one for the body if that uses the binary format. A list is a uint8 length
+// and that many bytes of varints. New fields go at the end of a list. A receiver ignores extra numbers, and treats
+// missing numbers as 0.
 //
-// Receivers of revision 0 ignore unknown keys, so a msgpack body always carries the extension, under its first key.
-// Such receivers reject a binary body with extra bytes, so a binary body is extended only once the receiver has
-// announced that it understands extensions. Until then, the sender sets flagExtensible to announce that it understands
-// extensions itself.
+// A msgpack body always carries the extension, under its first key, because old receivers ignore unknown keys. But old
+// receivers reject a binary body with extra bytes. So a binary body carries the extension only after the receiver has
+// announced support for it. Until then, the sender announces its own support with flagExtensible.
 const (
-	flagExtensible = 128 // set in the flags of an AppendEntries, a Heartbeat, or their replies
+	// flagExtensible announces that the sender can decode fields added after protocol revision 0. It is a bit in the
+	// flags of an AppendEntries, a Heartbeat, or their replies.
+	flagExtensible = 128
 
 	extensionKey = "\xa3ext\xc4" // the msgpack encoding of the key "ext", and the type byte of its value
 	// extensionRoom is enough for the extension of any message, so that it can be built on the stack.
 	extensionRoom = 160
 )
 
-// envelopeFields encodes or decodes the envelope's part of the extension, depending on f.reading.
+// envelopeFields encodes the fields of e, or decodes them if f.reading is set.
 func envelopeFields(f *fields, e *envelope.Envelope) {
 	field(f, &e.Understands)
 	field(f, &e.Revision)
@@ -79,7 +81,7 @@ type fields struct {
 	bad     bool
 }
 
-// field writes or reads the next number of a list.
+// field encodes *v as the next varint in f, or decodes that varint into *v if f.reading is set.
 func field[T ~uint8 | ~uint32 | ~uint64 | ~int64](f *fields, v *T) {
 	if !f.reading {
 		f.n += binary.PutUvarint(f.out[f.n:], uint64(*v))
@@ -122,8 +124,8 @@ func isBinary(kind byte) bool {
 	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply || kind == kindRelay
 }
 
-// appendExtended appends the body of m with as much of its extension as the receiver understands. It returns the kind
-// to put into the message's head.
+// appendExtended appends the encoded body of m to dst. It includes the fields added after protocol revision 0 if the
+// receiver can accept them. It also returns the kind byte for the message header.
 func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
 	var f fields
 	kind, start := kindOf(m.Body), len(dst)
@@ -157,7 +159,8 @@ func extensionBytes(m *raft.Message) int {
 	return 0
 }
 
-// decodeExtended decodes the output of appendExtended into m. frames is the bytes after the message's head.
+// decodeExtended decodes the output of appendExtended into m. The parameter frames holds the encoded log entries that
+// follow the body, if any.
 func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error) {
 	var r reader
 	var ofEnvelope, ofBody []byte
@@ -169,7 +172,9 @@ func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error)
 		body = r.b
 	case len(body) == 0:
 	case hasFlags(kind) && body[0]&flagExtensible != 0:
-		m.Envelope.Understands = envelope.Revision1 // a lower bound, since the flag carries no number
+		// flagExtensible does not say which protocol revision the sender supports, so assume the lowest that has the
+		// flag.
+		m.Envelope.Understands = envelope.Revision1
 	case !isBinary(kind) && bytes.HasPrefix(body[1:], []byte(extensionKey)):
 		r.b = body[1+len(extensionKey):]
 		r.b = r.list()
